@@ -40,7 +40,14 @@ impl Daemon {
         let (instance, workload) = (self.instance.clone(), Box::new(Workload::Process(process)));
         match self
             .world
-            .act(&Action::Start { instance, incarnation: self.incarnation, workload, listen: None, data: None })
+            .act(&Action::Start {
+                instance,
+                incarnation: self.incarnation,
+                workload,
+                listen: None,
+                data: None,
+                at_most_once: false,
+            })
             .await
         {
             Outcome::Started { handle, .. } => self.process = handle.process(),

@@ -41,6 +41,9 @@ pub enum Action {
         /// Its data, which is checked again: the node may have rebooted since it was prepared.
         #[serde(skip)]
         data: Option<Box<DataCheck>>,
+        /// The incarnation may have run already, and must not run twice. If it has ended, the outcome is `Stopped`.
+        #[serde(skip)]
+        at_most_once: bool,
     },
     /// Stops an instance with all that it has started, or finds it gone.
     Stop {

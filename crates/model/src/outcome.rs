@@ -23,7 +23,7 @@ pub enum Outcome {
         /// It was there already.
         adopted: bool,
     },
-    /// Stop: the process is gone.
+    /// Stop, or a Start with `at_most_once`: the process is gone.
     Stopped {
         /// How it ended.
         exit: Exit,

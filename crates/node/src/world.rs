@@ -110,7 +110,11 @@ impl LocalNode {
                 Ok(datasets) => Outcome::DataPrepared { datasets },
                 Err(error) => failed(None, error),
             },
-            Action::Start { instance, incarnation, workload, listen, data } => {
+            Action::Start { instance, incarnation, workload, listen, data, at_most_once } => {
+                if *at_most_once && let Some(outcome) = providers.earlier_start(instance, *incarnation, workload).await
+                {
+                    return outcome;
+                }
                 providers.start(instance, *incarnation, workload, listen.as_ref(), data.as_deref()).await
             }
             Action::Stop { instance, incarnation, signal, grace } => {

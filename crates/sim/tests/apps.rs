@@ -45,6 +45,12 @@ fn one_seed() {
     }
 }
 
+/// A node is cut off right after it has recorded the intent to start a release command.
+#[test]
+fn a_command_that_ends_without_the_store_runs_once() {
+    run_apps(841, || Faithful).unwrap_or_else(|broken| panic!("{broken}"));
+}
+
 fn finds<S: Seam>(rule: Rule, bug: impl Fn() -> S) {
     assert!((0..PLANTED).filter_map(|seed| run_apps(seed, &bug).err()).any(|broken| broken.rule == rule));
 }

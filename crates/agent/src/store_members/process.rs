@@ -257,6 +257,7 @@ impl Inner {
             workload: Box::new(Workload::Process(process)),
             listen: None,
             data: None,
+            at_most_once: false,
         };
         match world.act(&start).await {
             Outcome::Started { .. } => {

@@ -5,7 +5,7 @@ pub mod process;
 mod reload;
 
 use crate::data::LocalData;
-use crate::error::{error, failed};
+use crate::error::{error, failed, io_error};
 use crate::links::Links;
 use crate::secrets::{self, MemoryFolder, SecretReader};
 use crate::usage;
@@ -99,6 +99,22 @@ impl Providers {
             Workload::Process(process) => self.processes.start(instance, incarnation, process, &values, listen).await,
             Workload::Docker(container) => self.containers.start(instance, incarnation, container, listen).await,
         }
+    }
+
+    /// Whether an incarnation still runs, or how it has ended. `None`: it was never started.
+    pub(crate) async fn earlier_start(
+        &self,
+        instance: &InstanceId,
+        incarnation: u64,
+        workload: &Workload,
+    ) -> Option<Outcome> {
+        let found = match workload {
+            Workload::Process(_) => self.processes.earlier_start(instance, incarnation).await,
+            Workload::Docker(_) => self.containers.earlier_start(instance, incarnation).await,
+        };
+        let unreadable =
+            |source| failed(None, io_error(format!("cannot find out whether {instance} has run"), &source));
+        found.unwrap_or_else(|source| Some(unreadable(source)))
     }
 
     /// Stops an incarnation, or finds it gone.

@@ -171,6 +171,7 @@ pub(crate) fn start(instance: &str, incarnation: u64, process: Process) -> Actio
         workload: Box::new(Workload::Process(process)),
         listen: None,
         data: None,
+        at_most_once: false,
     }
 }
 

@@ -1,9 +1,9 @@
 //! Instances: they start, outlive the agent, are found again, end, and are stopped.
 
-use crate::bench::{Bench, id, is_alive, kill, process, process_of, session, sh, shim_of, until};
+use crate::bench::{Bench, id, is_alive, kill, process, process_of, session, sh, shim_of, start, until};
 use regrow_model::process::Process;
 use regrow_model::spec::Limits;
-use regrow_model::{Handle, Outcome};
+use regrow_model::{Action, Handle, Outcome};
 use regrow_testing::needs;
 use std::time::Duration;
 
@@ -34,6 +34,28 @@ async fn start_again_finds_it() {
     let again = bench.start("web-0", 3, process(&["sleep", "1000"])).await;
     assert_eq!(again, Outcome::Started { handle: Handle::Process(first), adopted: true });
     bench.stop("web-0", 3, GRACE).await;
+}
+
+/// Shows that a command whose start was not recorded does not run again, also not by the next agent.
+#[tokio::test]
+async fn a_repeated_start_reports_the_end_of_a_command() {
+    let repeated = |incarnation| {
+        let mut action = start("release-0", incarnation, process(&["sleep", "1000"]));
+        let Action::Start { at_most_once, .. } = &mut action else { panic!("not a start") };
+        *at_most_once = true;
+        action
+    };
+    let mut bench = Bench::new();
+    bench.started("release-0", 5, sh("exit 7")).await;
+    let (_, _, exit) = bench.exited().await;
+    assert_eq!(bench.world().act(&repeated(5)).await, Outcome::Stopped { exit: exit.clone() });
+    bench.reopen();
+    assert_eq!(bench.world().act(&repeated(5)).await, Outcome::Stopped { exit });
+
+    let next_run = bench.world().act(&repeated(6)).await;
+    let Outcome::Started { handle, adopted: false } = next_run else { panic!("{next_run:?}") };
+    assert_eq!(bench.world().act(&repeated(6)).await, Outcome::Started { handle, adopted: true });
+    bench.stop("release-0", 6, GRACE).await;
 }
 
 /// Shows that an end is seen with its code and the last words on standard error.

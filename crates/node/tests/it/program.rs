@@ -32,6 +32,7 @@ fn agent(words: Vec<String>) -> ExitCode {
             workload: Box::new(Workload::Process(process)),
             listen: None,
             data: None,
+            at_most_once: false,
         };
         let outcome = serde_json::to_string(&world.act(&start).await).expect("an outcome");
         writeln!(std::io::stdout(), "{outcome}").expect("somebody who reads");

@@ -94,6 +94,7 @@ async fn port_in_use() {
         workload: Box::new(Workload::Process(process)),
         listen: Some(("127.0.0.1".to_owned(), port)),
         data: None,
+        at_most_once: false,
     };
     let Outcome::Failed { error, .. } = bench.world().act(&start(process_that_runs())).await else { panic!("started") };
     assert_eq!(error.kind, WorldErrorKind::PortInUse);

@@ -394,6 +394,14 @@ impl Fleet<'_> {
         let one = &mut self.hosts[host];
         let failed = |kind| Outcome::Failed { stage: None, error: WorldError { kind, text: format!("{kind:?}") } };
         let outcome = match action {
+            Action::Start { instance, incarnation, at_most_once: true, .. }
+                if let Some(slot) = one.slots.get(instance)
+                    && slot.incarnation == *incarnation
+                    && !slot.alive =>
+            {
+                let unseen = Exit { code: None, signal: None, at: now, reason: None, tail: String::new() };
+                Outcome::Stopped { exit: slot.exit.clone().unwrap_or(unseen) }
+            }
             Action::Start { .. } | Action::FindDocker { .. } | Action::Pull { .. } if !one.docker => {
                 failed(WorldErrorKind::Unavailable)
             }

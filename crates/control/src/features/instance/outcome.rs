@@ -47,7 +47,7 @@ pub fn outcome(view: &View, node: &Name, planned: &Planned, outcome: &Outcome, n
             }
             recorded
         }
-        Outcome::Stopped { exit } if !start => ended(view, id, instance, exit, now, &instance.cause, true),
+        Outcome::Stopped { exit } => ended(view, id, instance, exit, now, &instance.cause, !start),
         _ => Recorded::default(),
     }
 }

@@ -26,6 +26,7 @@ pub(super) fn assigned(view: &View, member: &Member<'_>, now: Time) -> Option<Pl
             workload: Box::new(assignment.workload.clone()),
             data: data::check_of(view, id, assignment).map(Box::new),
             listen: listens.then(|| (endpoint_address(group, assignment), assignment.port)),
+            at_most_once: group.spec.once && member.life().is_some(),
         },
         why: match (assignment.incarnation, member.life()) {
             (_, Some(_)) => format!("{id} is starting"),

@@ -415,13 +415,7 @@ impl Reconciler {
             Outcome::Failed { .. } => self.cooling.failed(&object, now),
             _ => self.cooling.succeeded(&object),
         }
-        if self.view.revision < busy.floor {
-            let revision = busy.floor;
-            let at = now.after(limits::RETRY_MAX);
-            busy.stage = Stage::Waiting { origin: Origin::Outcome(outcome), failures: 0, revision, at };
-        } else {
-            self.record(&object, Origin::Outcome(outcome), 0, now);
-        }
+        self.record(&object, Origin::Outcome(outcome), 0, now);
     }
 
     fn seen(&mut self, observation: Observation, now: Time) {
@@ -459,6 +453,11 @@ impl Reconciler {
     /// Computes what an outcome or observation changes, and commits it.
     fn record(&mut self, object: &Ref, origin: Origin, failures: u32, now: Time) {
         let Some(busy) = self.busy.get_mut(object) else { return };
+        // A view without the intent would drop the outcome, and take a new process for a superseded one.
+        if self.view.revision < busy.floor {
+            busy.stage = Stage::Waiting { origin, failures, revision: busy.floor, at: now.after(limits::RETRY_MAX) };
+            return;
+        }
         let recorded = match (&origin, &busy.planned) {
             (Origin::Outcome(outcome), Some(planned)) => match &planned.action {
                 Action::PrepareData { check } => data::outcome(&self.view, check, outcome, now),

@@ -8,6 +8,7 @@ use super::engine::{self, Engine, RECONNECT_EVERY, status};
 use super::record::State;
 use crate::clock::now;
 
+use bollard::models::ContainerStateStatusEnum;
 use bollard::query_parameters::EventsOptionsBuilder;
 use futures_util::StreamExt;
 use regrow_model::Time;
@@ -55,6 +56,10 @@ impl Follower {
             Ok(container) => {
                 let state = container.state?;
                 self.paused.store(state.paused == Some(true), Ordering::Relaxed);
+                // Docker gives the exit code 0 to a container that never ran.
+                if state.status == Some(ContainerStateStatusEnum::CREATED) {
+                    return None;
+                }
                 if state.running == Some(false) {
                     self.reason = (state.oom_killed == Some(true)).then_some(ExitReason::OutOfMemory);
                     return i32::try_from(state.exit_code?).ok();

@@ -16,6 +16,7 @@ use regrow_model::container::{Container, ContainerId, RunningContainer};
 use regrow_model::observed::{WorldError, WorldErrorKind};
 use regrow_model::process::ProcessId;
 use regrow_model::{Handle, InstanceId, Outcome};
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -43,6 +44,16 @@ impl Containers {
             Err(refusal) if refusal.kind == WorldErrorKind::Unavailable => failed(None, refusal),
             Err(refusal) => failed(None, error(refusal.kind, format!("cannot start {instance}: {refusal}"))),
         }
+    }
+
+    /// `None`: Docker was never asked to start this incarnation. An interrupted start counts as a run with an unknown end.
+    pub(crate) async fn earlier_start(&self, instance: &InstanceId, incarnation: u64) -> io::Result<Option<Outcome>> {
+        let _slot = self.lock(instance).await;
+        if let Some(running) = self.container(instance, incarnation) {
+            return Ok(Some(Outcome::Started { handle: Handle::Docker(running), adopted: true }));
+        }
+        let state = record::read(&self.folder(instance))?.filter(|state| state.incarnation == incarnation);
+        Ok(state.map(|state| Outcome::Stopped { exit: state.exit.unwrap_or_else(unseen) }))
     }
 
     async fn try_start(

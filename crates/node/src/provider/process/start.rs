@@ -44,6 +44,19 @@ impl Instances {
         }
     }
 
+    /// `None`: this incarnation never had a process.
+    pub(crate) async fn earlier_start(&self, instance: &InstanceId, incarnation: u64) -> io::Result<Option<Outcome>> {
+        let folder = self.folder(instance);
+        super::wait_for_a_beginning(&folder).await;
+        let Some(state) = folder.state()?.filter(|state| state.incarnation == incarnation) else { return Ok(None) };
+        if let Some(process) = state.alive() {
+            self.watch(instance, state, folder);
+            return Ok(Some(Outcome::Started { handle: Handle::Process(process), adopted: true }));
+        }
+        watch::sweep(&folder, &state).await;
+        Ok(Some(Outcome::Stopped { exit: watch::ended(&folder, &state).await }))
+    }
+
     async fn try_start(
         &self,
         instance: &InstanceId,
