@@ -2,7 +2,7 @@
 
 use super::deploy::Deploy;
 use super::edit::Edit;
-use super::health;
+use super::nodes;
 use crate::features::data;
 use regrow_model::app::App;
 use regrow_model::app::{Release, ReleaseObject, Rollout};
@@ -33,7 +33,7 @@ pub(super) fn replace_lost(edit: &mut Edit<'_>, release: &Release, created: &BTr
     let mut lost = &awaited(release, |_| true) - created;
     lost.retain(|object| {
         let files = deploy.current().objects.get(object).and_then(|current| current.files.as_ref());
-        files.is_some_and(|files| health::is_lost(deploy, files.tree))
+        files.is_some_and(|files| nodes::have_lost(deploy, files.tree))
     });
     edit.add(deploy.write(&lost, release, &edit.cause, edit.now).recorded);
     lost

@@ -1,6 +1,7 @@
 //! Whether a rollout can go on. Only what the commit changed counts: a failure elsewhere is not its fault.
 
 use super::deploy::Deploy;
+use super::nodes::active_nodes;
 use super::{commands, history};
 use crate::features::canary::{self, CanaryStatus};
 use crate::features::instance::status::instance;
@@ -146,19 +147,6 @@ pub(super) fn last_lines(view: &View, group: &Name, version: Digest) -> String {
 
 pub(super) fn worst(all: impl Iterator<Item = Health>) -> Health {
     all.max().unwrap_or(Health::Healthy)
-}
-
-/// The nodes that a rollout waits for. The others catch up when they return.
-fn active_nodes(view: &View) -> impl Iterator<Item = &Name> {
-    let present = view.nodes.iter().filter(|(_, node)| !node.away).map(|(name, _)| name);
-    present.filter(|node| !view.is_unreachable(node) && !view.node_goals.contains_key(*node))
-}
-
-/// Whether the nodes have tried to get a tree and none has it, as after a restore of the store on new machines.
-pub(super) fn is_lost(deploy: Deploy<'_>, tree: Digest) -> bool {
-    let checkouts = || active_nodes(deploy.view).filter_map(|node| deploy.checkout(node));
-    checkouts().any(|checkout| checkout.errors.contains_key(&tree))
-        && !checkouts().any(|checkout| checkout.trees.contains(&tree))
 }
 
 fn of_checkouts(deploy: Deploy<'_>, trees: &BTreeSet<Digest>, waited: Duration) -> Health {

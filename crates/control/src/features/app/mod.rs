@@ -24,6 +24,7 @@ mod health;
 mod history;
 mod inputs;
 mod neighbours;
+mod nodes;
 mod operation;
 mod previews;
 mod request;

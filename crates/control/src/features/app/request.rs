@@ -4,7 +4,7 @@ use super::deploy::Deploy;
 use super::edit::{Edit, shortened};
 use super::error::{DeployError, Reason};
 use super::history::{Fetched, next_to_build};
-use super::{health, history, previews, rollout, upload};
+use super::{history, nodes, previews, rollout, upload};
 use crate::features::canary::{self, CanaryError};
 use regrow_model::app::App;
 use regrow_model::app::{Checkout, CommitId, Release, SiteRequest, Source, Verdict};
@@ -176,7 +176,7 @@ fn back(edit: &mut Edit<'_>, digits: Option<&str>) -> Result<(), DeployError> {
 fn retry(edit: &mut Edit<'_>) -> Result<(), DeployError> {
     let deploy = edit.deploy;
     // A new build of the commit replaces files that no node has any more.
-    let needs_build = deploy.wanted.spec.build && deploy.current().trees().any(|tree| health::is_lost(deploy, tree));
+    let needs_build = deploy.wanted.spec.build && deploy.current().trees().any(|tree| nodes::have_lost(deploy, tree));
     let rebuilt = deploy.state.head.as_ref().filter(|_| needs_build).and_then(|head| deploy.state.commit(head));
     let head = deploy.failed_head().or(rebuilt).ok_or_else(|| DeployError::NotFailed(deploy.name.clone()))?;
     edit.state.failed = None;

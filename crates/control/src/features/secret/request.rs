@@ -1,6 +1,7 @@
 //! Changes of secrets and of the keyring.
 
-use super::uses::users;
+use super::error::SecretError;
+use super::uses::{running, users};
 use crate::apply::cluster::cluster_ref;
 use regrow_model::app::owner;
 use regrow_model::event::{Draft, EventKind};
@@ -32,32 +33,6 @@ pub enum Request {
     Reread,
     /// What a node has found.
     Report(Name, NodeKeys),
-}
-
-/// Why a request or a spec is refused. Nothing was changed.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[expect(missing_docs, reason = "the messages say what the variants and their fields are")]
-pub enum SecretError {
-    #[error("there is no secret `{0}`: `regrow secret ls` lists them")]
-    NotFound(Name),
-    #[error("{object} needs the secret `{secret}`, which does not exist; run `regrow secret set {secret}` first")]
-    Missing { object: Ref, secret: Name },
-    #[error("{object} has the secret `{secret}` in `vars`, where it is plain data; move it to `secrets`")]
-    InVars { object: Ref, secret: Name },
-    #[error("the secret `{secret}` is used by {object}; remove it there first")]
-    InUse { secret: Name, object: Ref },
-    #[error(
-        "the secret `{secret}` is a variable of the app {app}, and goes with its releases; use `regrow env --app {app}`"
-    )]
-    Variable { secret: Name, app: Name },
-    #[error("a cluster can have {OBJECTS_MAX} secrets")]
-    TooMany,
-    #[error("nothing is encrypted yet: no secret was set")]
-    NoKeyring,
-    #[error("somebody else has changed the master key meanwhile; try again")]
-    Raced,
-    #[error("`store.encrypt: all` is for the embedded store; etcd keeps its own files, so encrypt its disks instead")]
-    NotEmbedded,
 }
 
 impl Request {
@@ -155,14 +130,4 @@ fn check_no_variable(view: &View, name: &Name) -> Result<(), SecretError> {
         Some(app) => Err(SecretError::Variable { secret: name.clone(), app }),
         None => Ok(()),
     }
-}
-
-/// The group, secret and version of what instances run with, or would be rolled back to.
-pub(super) fn running(view: &View) -> impl Iterator<Item = (&Name, &Name, u64)> {
-    let good = view.group_status.iter().flat_map(|(group, status)| {
-        status.value.good.iter().flat_map(|good| &good.group.secrets).map(move |(name, number)| (group, name, *number))
-    });
-    good.chain(view.assignments.iter().flat_map(|(id, assignment)| {
-        assignment.value.workload.secrets().values().map(|it| (&id.group, &it.secret.name, it.secret.number))
-    }))
 }

@@ -51,6 +51,16 @@ pub(crate) fn users(view: &View) -> BTreeMap<Name, BTreeSet<Ref>> {
     all
 }
 
+/// The group, secret and version of what instances run with, or would be rolled back to.
+pub(super) fn running(view: &View) -> impl Iterator<Item = (&Name, &Name, u64)> {
+    let good = view.group_status.iter().flat_map(|(group, status)| {
+        status.value.good.iter().flat_map(|good| &good.group.secrets).map(move |(name, number)| (group, name, *number))
+    });
+    good.chain(view.assignments.iter().flat_map(|(id, assignment)| {
+        assignment.value.workload.secrets().values().map(|used| (&id.group, &used.secret.name, used.secret.number))
+    }))
+}
+
 /// The secrets of a spec's deploys, logins, notifications and other settings.
 pub(super) fn of_settings(resolved: &Resolved) -> Vec<(Ref, Name)> {
     let mut rest = resolved.spec.clone();

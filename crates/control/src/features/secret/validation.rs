@@ -1,6 +1,6 @@
 //! Whether a spec fits the secrets of the cluster.
 
-use super::request::SecretError;
+use super::error::SecretError;
 use super::status::encrypts_store;
 use super::uses::{named_in, of_settings};
 use crate::apply::resolved::Resolved;

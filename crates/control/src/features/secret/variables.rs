@@ -2,8 +2,8 @@
 //!
 //! Each value is a secret of its own. So a release names exactly its values, and a rollback needs no step for them.
 
-use super::request::{SecretError, running};
-use super::uses::users;
+use super::error::SecretError;
+use super::uses::{running, users};
 use regrow_model::app::{App, AppSettings};
 use regrow_model::key::{Change, Record};
 use regrow_model::limits::OBJECTS_MAX;
