@@ -54,9 +54,10 @@ pub async fn read_value(name: &str) -> Result<Secret, Failure> {
     if std::io::stdin().is_terminal() {
         return ask_hidden(&format!("Value of {name}")).await;
     }
-    let (mut bytes, most) = (Vec::new(), 2 * SECRET_BYTES_MAX as u64);
+    let mut bytes = Vec::new();
+    let bytes_max = 2 * SECRET_BYTES_MAX as u64;
     std::io::stdin()
-        .take(most)
+        .take(bytes_max)
         .read_to_end(&mut bytes)
         .map_err(|error| Failure::failed(format!("cannot read the value: {error}")))?;
     let text =

@@ -64,7 +64,8 @@ fn allow_tagged_machines(policy: &mut IamPolicy, region: &str, cluster: &str) {
 
 /// Any image and type are allowed, so that a release needs no new policy.
 fn allow_machines(policy: &mut IamPolicy, MachineGroup { ec2, capacity, .. }: &MachineGroup, cluster: &str) {
-    let (region, partition) = (&ec2.region, partition(&ec2.region));
+    let region = &ec2.region;
+    let partition = partition(region);
     let arn = |kind: &str, id: &str| ec2_arn(region, kind, id);
     allow_tagged_machines(policy, region, cluster);
     let mut used = vec![arn("image", "*"), arn("network-interface", "*")];

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use futures_util::{StreamExt, stream};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure};
-use regrow_control::workers::{Beat, HEARTBEAT, LeaseKeeper, SILENCE_MAX};
+use regrow_control::workers::{HEARTBEAT, HeartbeatAction, LeaseKeeper, SILENCE_MAX};
 use regrow_model::Revision;
 use regrow_node::clock::now;
 use regrow_sys::lock;
@@ -120,10 +120,10 @@ impl Session<'_> {
             sleep(HEARTBEAT - Duration::from_millis(now().0 % HEARTBEAT.as_millis() as u64)).await;
             let mut lease = lock(&self.lease);
             let heartbeat = match lease.beat(Instant::now()) {
-                Beat::Ping => ToControl::Ping,
-                Beat::OneWayPing => ToControl::OneWayPing,
-                Beat::Renew => ToControl::Renew,
-                Beat::Leave => {
+                HeartbeatAction::Ping => ToControl::Ping,
+                HeartbeatAction::OneWayPing => ToControl::OneWayPing,
+                HeartbeatAction::Renew => ToControl::Renew,
+                HeartbeatAction::Leave => {
                     let error = lock(&self.renewal_error);
                     let why = error.as_deref().unwrap_or("the store does not answer");
                     return CallError::unavailable(format!("it cannot renew this worker's lease: {why}"));

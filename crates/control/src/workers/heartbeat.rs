@@ -21,7 +21,7 @@ const RECONNECT_MAX: Duration = Duration::from_millis(750);
 
 /// A worker's next step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Beat {
+pub enum HeartbeatAction {
     /// A ping that gets a response.
     Ping,
     /// A ping that gets none.
@@ -41,7 +41,7 @@ pub struct LeaseKeeper<T> {
     /// When the renewal was sent that has no response yet. The hello counts as one.
     asked: Option<T>,
     may_ping_one_way: bool,
-    last_beat: Beat,
+    last_beat: HeartbeatAction,
 }
 
 /// The control node's side of all its sessions: when each worker counts as silent.
@@ -56,7 +56,7 @@ impl<T: Copy + Sub<Output = Duration>> LeaseKeeper<T> {
             renewed: now,
             asked: Some(now),
             may_ping_one_way: false,
-            last_beat: Beat::Ping,
+            last_beat: HeartbeatAction::Ping,
         }
     }
 
@@ -70,16 +70,16 @@ impl<T: Copy + Sub<Output = Duration>> LeaseKeeper<T> {
     ///
     /// The one before a renewal is one-way. So the longer silence that this needs takes no time from the search for another
     /// control node.
-    pub fn beat(&mut self, now: T) -> Beat {
+    pub fn beat(&mut self, now: T) -> HeartbeatAction {
         let left = self.length.saturating_sub(now - self.renewed);
-        let may_skip_response = self.may_ping_one_way && self.last_beat != Beat::OneWayPing;
+        let may_skip_response = self.may_ping_one_way && self.last_beat != HeartbeatAction::OneWayPing;
         self.last_beat = match left.checked_sub(RENEW_BEFORE + HEARTBEAT / 2) {
-            _ if left < LEAVE_BEFORE => Beat::Leave,
-            None if self.asked.is_none() => Beat::Renew,
-            Some(until_due) if may_skip_response && until_due.as_secs() % 2 == 0 => Beat::OneWayPing,
-            None | Some(_) => Beat::Ping,
+            _ if left < LEAVE_BEFORE => HeartbeatAction::Leave,
+            None if self.asked.is_none() => HeartbeatAction::Renew,
+            Some(until_due) if may_skip_response && until_due.as_secs() % 2 == 0 => HeartbeatAction::OneWayPing,
+            None | Some(_) => HeartbeatAction::Ping,
         };
-        if self.last_beat == Beat::Renew {
+        if self.last_beat == HeartbeatAction::Renew {
             self.asked = Some(now);
         }
         self.last_beat

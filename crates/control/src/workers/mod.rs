@@ -23,7 +23,7 @@ mod topic;
 mod writes;
 
 pub use feed::{Feeds, Update};
-pub use heartbeat::{Beat, HEARTBEAT, LeaseKeeper, SILENCE_MAX, SilenceWatch};
+pub use heartbeat::{HEARTBEAT, HeartbeatAction, LeaseKeeper, SILENCE_MAX, SilenceWatch};
 pub use interests::{Interests, LOOKUPS_MAX, Lookup};
 pub use membership::{Departure, admit, depart, fail, lease, suspects};
 pub(crate) use permit::may_register;

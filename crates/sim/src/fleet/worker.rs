@@ -5,7 +5,7 @@
 use super::{Fleet, Step};
 use crate::timeline::BEGIN;
 use regrow_control::reconcile::{CommitError, Input, StoreChange, Transaction};
-use regrow_control::workers::{self, Beat, HEARTBEAT, Interests, LeaseKeeper, Rejection, Update};
+use regrow_control::workers::{self, HEARTBEAT, HeartbeatAction, Interests, LeaseKeeper, Rejection, Update};
 use regrow_model::{Name, Revision};
 use std::collections::{BTreeSet, VecDeque};
 use std::net::SocketAddr;
@@ -171,20 +171,20 @@ impl Fleet<'_> {
         let now = self.timeline.now();
         let session = self.session(worker)?;
         let beat = session.lease.beat(clock);
-        if beat == Beat::Leave || clock - session.heard_at > session.lease.silence_max() {
+        if beat == HeartbeatAction::Leave || clock - session.heard_at > session.lease.silence_max() {
             return None;
         }
         let Some(control) = control else { return Some(()) };
         session.heard_at = clock;
         let revision = session.revision;
         match beat {
-            Beat::Renew if can_renew => {
+            HeartbeatAction::Renew if can_renew => {
                 let (_, length) = session.lease.renewed();
                 self.hosts[worker].lease = Some(now.after(length));
                 self.hosts[worker].watchdog.deadline = now.after(length);
             }
-            Beat::Renew => session.lease.not_renewed(),
-            Beat::Ping | Beat::OneWayPing | Beat::Leave => {}
+            HeartbeatAction::Renew => session.lease.not_renewed(),
+            HeartbeatAction::Ping | HeartbeatAction::OneWayPing | HeartbeatAction::Leave => {}
         }
         let name = self.hosts[worker].name.clone();
         self.hosts[control].silence.heard(&name, revision, clock);

@@ -304,7 +304,8 @@ impl Change {
 /// Refuses what the deploy would refuse. The way back names its release and its changes.
 async fn of_deploy(pages: &Pages, name: &Name, request: &app::Request) -> Result<Vec<Markup>, Refusal> {
     pages.dashboard.preview(Command::Deploy(name.clone(), request.clone().into())).await?;
-    let (name, is_back) = (name.clone(), matches!(request, app::Request::Back(_)));
+    let name = name.clone();
+    let is_back = matches!(request, app::Request::Back(_));
     let steps = pages.agent.dry_run(move |it| {
         let deploy = Deploy::of(&it.view, &name).ok().filter(|_| is_back)?;
         let target = deploy.back_to(None).ok()?;
