@@ -42,6 +42,12 @@ fn variables_belong_to_a_release() {
 }
 
 #[test]
+fn commands_work_on_a_half_broken_app() {
+    needs!(SCRIPT, "busybox", "haproxy");
+    run("apps/half_broken.sh", 1, &[], &[]);
+}
+
+#[test]
 fn deployed_means_that_the_site_works() {
     needs!(SCRIPT, "haproxy", "perl");
     run("apps/working.sh", 1, &[], &[]);

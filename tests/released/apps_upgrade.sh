@@ -60,6 +60,11 @@ is "$pids_before" all_pids
 # The new commands work in edition 1 too.
 regrow env set GREETING=hello --app site
 is hello regrow shell --app site -- printenv GREETING
+# The old client's file adds to the variables of an app of edition 2.
+regrow deploy -C site --edition 2 --yes
+echo COLOUR=turquoise >site.env
+"$OLD" deploy -C site --env-file site.env
+is 'hello turquoise' xargs -a <(regrow shell --app site -- printenv GREETING COLOUR)
 for app in site wiki blog; do end_load $app; done
 is swordfish page wiki
 is post page blog

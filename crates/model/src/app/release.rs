@@ -20,6 +20,9 @@ pub struct Release {
     /// a database that was not restarted for them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub other_variables: BTreeMap<Ref, Variables>,
+    /// Its variables, if they come from an `--env-file` of edition 1. After a rollback they differ from the last file's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub file_variables: Option<Variables>,
 }
 
 /// One object of a release.

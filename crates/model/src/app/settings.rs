@@ -75,6 +75,17 @@ impl AppSettings {
 }
 
 impl SettingsChange {
+    /// Sets and removes its variables.
+    pub fn applied_to(&self, mut variables: Variables) -> Variables {
+        for (name, value) in &self.variables {
+            match value {
+                Some(value) => variables.insert(name.clone(), value.clone()),
+                None => variables.remove(name),
+            };
+        }
+        variables
+    }
+
     /// The stored secrets with its values.
     pub fn stored_secrets(&self) -> impl Iterator<Item = &Name> {
         self.variables.values().flatten().filter_map(secret_of).chain(self.secrets.values())

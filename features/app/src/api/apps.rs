@@ -177,9 +177,8 @@ pub fn running(view: &View, app: &Name, this_node: Name) -> AppDetails {
         None => removed.map(origin_of_data).unwrap_or_default(),
     });
     if let Some(deploy) = deploy {
-        let settings = deploy.settings();
-        found.edition = Some(settings.edition);
-        found.variables = deploy.variables(&settings).into_keys().collect();
+        found.edition = Some(deploy.settings().edition);
+        found.variables = deploy.current_variables().into_keys().collect();
         found.health = deploy.health(now());
         found.groups_down = deploy.groups_down(now());
         found.postponed = deploy.postponed_updates().collect();

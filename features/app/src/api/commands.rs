@@ -31,7 +31,7 @@ pub(super) async fn reveal(
     Path(app): Path<String>,
     caller: Extension<RequestContext>,
 ) -> Result<Json<BTreeMap<String, String>>, Refusal> {
-    let variables = backend.deploys.inspect(name(&app)?, |deploy| Ok(deploy.variables(&deploy.settings()))).await?;
+    let variables = backend.deploys.inspect(name(&app)?, |deploy| Ok(deploy.current_variables())).await?;
     let mut values = BTreeMap::new();
     for (variable, value) in variables {
         let text = match value {

@@ -97,8 +97,7 @@ pub(super) async fn amend(
 ) -> Changed<Amended> {
     let app = name(&app)?;
     let asked: NewChange = read(body)?;
-    let known =
-        backend.deploys.inspect(app.clone(), |deploy| Ok((deploy.variables(&deploy.settings()), secrets_of(deploy))));
+    let known = backend.deploys.inspect(app.clone(), |deploy| Ok((deploy.current_variables(), secrets_of(deploy))));
     let (current, secrets) = known.await?;
     // A variable such as `LD_PRELOAD` can send the app's secrets anywhere.
     may_use_all(&caller, &secrets)?;
@@ -134,9 +133,8 @@ pub(super) async fn amend(
 impl<'a> UploadRequest<'a> {
     /// The upload's change of the app's settings, and the values that it needs.
     async fn change(&self) -> Result<(SettingsChange, NewValues<'a>), Refusal> {
-        let known = self.inspect(Vec::new(), |deploy| {
-            Ok((deploy.inputs(None)?, deploy.variables(&deploy.settings()), secrets_of(deploy)))
-        });
+        let known = self
+            .inspect(Vec::new(), |deploy| Ok((deploy.inputs(None)?, deploy.current_variables(), secrets_of(deploy))));
         let (inputs, variables, in_use) = known.await?;
         let mut change = SettingsChange { edition: self.release.edition, ..SettingsChange::default() };
         match &self.release.settings.environment {
@@ -207,7 +205,7 @@ impl<'a> UploadRequest<'a> {
 
 impl ReleasePlan {
     fn new(deploy: Deploy<'_>, release: &Release, differences: Vec<Difference>) -> ReleasePlan {
-        let variables = variables::changed(&deploy.variables(&deploy.settings()), &deploy.variables(&release.settings));
+        let variables = variables::changed(&deploy.current_variables(), &deploy.variables_in(release));
         let unreached = variables.iter().flat_map(|variable| groups_without(release, variable)).collect();
         let planned = differences.iter().map(|difference| &difference.object);
         let commands =

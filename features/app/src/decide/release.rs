@@ -15,6 +15,9 @@ impl Build {
         let of_app = self.settings.variables.clone().unwrap_or_default();
         let databases = variables::databases(deploy.current());
         let mut release = Release { settings: self.settings.clone(), ..Release::default() };
+        if self.settings.variables.is_none() && !deploy.wanted.source.is_git() {
+            release.file_variables = Some(deploy.wanted.spec.environment.clone());
+        }
         for (object, mut definition) in self.resolved.definitions() {
             // The commands are gone by the time that the other groups are applied.
             if let Definition::Group { spec, .. } = &mut definition
@@ -46,8 +49,7 @@ impl Build {
     ) -> Option<(ReleaseObject, Variables)> {
         self.settings.variables.as_ref()?;
         let current = deploy.current();
-        let running =
-            current.other_variables.get(object).cloned().unwrap_or_else(|| deploy.variables(&current.settings));
+        let running = current.other_variables.get(object).cloned().unwrap_or_else(|| deploy.variables_in(current));
         let (new, given) = self.with_variables(deploy, object, definition.clone(), &running);
         let old = current.get(object)?;
         let is_same = new.files == old.files && version(deploy, &new.definition) == version(deploy, &old.definition);

@@ -16,8 +16,11 @@ impl<'a> Deploy<'a> {
         let mut release = Release { settings: self.inputs(Some(change))?.settings, ..current.clone() };
         if !change.variables.is_empty() {
             let spared = if change.reaches_databases { BTreeSet::new() } else { variables::databases(current) };
-            let new = self.variables(&release.settings);
-            variables::replace(&mut release, &self.variables(&current.settings), &new, &spared);
+            let old = self.current_variables();
+            let new = change.applied_to(old.clone());
+            variables::replace(&mut release, &old, &new, &spared);
+            release.settings.variables = Some(new);
+            release.file_variables = None;
         }
         domains::check_removal(current, &change.removed_domains)?;
         domains::remove(&mut release, &change.removed_domains);
@@ -29,7 +32,7 @@ impl<'a> Deploy<'a> {
     /// Refuses a change that would not do what it says. `amended` is its result.
     pub fn check_amendment(self, change: &SettingsChange, amended: &Release) -> Result<(), DeployError> {
         let settings = self.settings();
-        let known = self.variables(&settings);
+        let known = self.current_variables();
         let groups = amended.groups().count();
         for (name, value) in &change.variables {
             let is_from_spec = match value {

@@ -4,7 +4,7 @@ use super::deploy::Deploy;
 use super::error::DeployError;
 use crate::apply::edition;
 use crate::features::data;
-use regrow_model::app::{App, AppSettings, Edition, KeptNames, SettingsChange, Source, Variables};
+use regrow_model::app::{App, AppSettings, Edition, KeptNames, Release, SettingsChange, Source, Variables};
 use regrow_model::{Name, desired};
 
 /// All that a release is made from, apart from files.
@@ -58,8 +58,18 @@ impl Deploy<'_> {
         )
     }
 
-    /// The app's variables under these settings. The `environment` of a deploy from git counts as part of its spec.
-    pub fn variables(self, settings: &AppSettings) -> Variables {
+    /// The variables that the app runs with, or that its first release will get. It needs the whole view.
+    pub fn current_variables(self) -> Variables {
+        self.current().file_variables.clone().unwrap_or_else(|| self.variables(&self.settings()))
+    }
+
+    /// The app's variables in one of its releases.
+    pub fn variables_in(self, release: &Release) -> Variables {
+        release.file_variables.clone().unwrap_or_else(|| self.variables(&release.settings))
+    }
+
+    /// The variables of a new release with these settings. The `environment` of a deploy from git counts as part of its spec.
+    fn variables(self, settings: &AppSettings) -> Variables {
         match (&settings.variables, self.wanted.source) {
             (Some(variables), _) => variables.clone(),
             (None, Source::Upload) => self.wanted.spec.environment.clone(),
@@ -97,14 +107,7 @@ impl Deploy<'_> {
             settings.variables = None;
         }
         if !change.variables.is_empty() {
-            let mut variables = self.variables(settings);
-            for (name, value) in &change.variables {
-                match value {
-                    Some(value) => variables.insert(name.clone(), value.clone()),
-                    None => variables.remove(name),
-                };
-            }
-            settings.variables = Some(variables);
+            settings.variables = Some(change.applied_to(self.variables(settings)));
         }
         if !change.secrets.is_empty() {
             settings.secrets = change.secrets.clone();
