@@ -155,7 +155,7 @@ records! {
     Commit(deploy: Name, id: Digest) = "observed/commit", Box<ArchivedCommit>,
         archived_commits: BTreeMap<Name, BTreeMap<Digest, Entry<ArchivedCommit>>>;
     /// The objects of a commit, by deploy and id.
-    Release(deploy: Name, id: Digest) = "observed/release", Release,
+    Release(deploy: Name, id: Digest) = "observed/release", Box<Release>,
         releases: BTreeMap<Name, BTreeMap<Digest, Entry<Release>>>;
     /// The files of a deploy on a node, by deploy and node.
     Checkout(deploy: Name, node: Name) = "observed/checkout", Checkout,

@@ -76,7 +76,11 @@ impl<'a> Edit<'a> {
     pub(super) fn store(&mut self, release: &Release) -> Digest {
         let id = release.id();
         if self.deploy.release(id).is_none() {
-            self.recorded.changes.push(Change::Put(Record::Release(self.deploy.name.clone(), id, release.clone())));
+            self.recorded.changes.push(Change::Put(Record::Release(
+                self.deploy.name.clone(),
+                id,
+                Box::new(release.clone()),
+            )));
         }
         id
     }
