@@ -34,6 +34,8 @@ DATA = Path("/srv/galera", os.environ["INSTANCE"])
 TABLES = DATA / "tables"
 # An operator creates this file to start the cluster without the absent members.
 FORCE = DATA / "start-alone"
+# While the member waits, this file has the reason for check.sh.
+WAITING = DATA / "waiting"
 # It exists from the start of a join until the member is synced. Galera removes its own marker also when a copy fails.
 JOINING = DATA / "joining"
 SERVER = [
@@ -125,8 +127,30 @@ def reason_to_wait(members: list[Status | None]) -> str | None:
         return "no member has complete data"
     if len({member.history for member in waiting} - {NO_HISTORY}) > 1:
         return "the members have the data of different clusters"
+    return reason_to_yield(waiting)
+
+
+def reason_to_yield(waiting: list[Status]) -> str | None:
     newest = max(waiting, key=lambda member: (member.sequence, -member.slot))
     return None if newest.slot == SLOT else f"member {newest.slot} has the newest data"
+
+
+def refuse_force(reason: str) -> None:
+    """A file that stayed would start a second cluster at the next loss of the quorum."""
+    with suppress(FileNotFoundError):
+        FORCE.unlink()
+        log(f"Removed {FORCE}: {reason}.")
+
+
+def is_forced(own: Status, present: list[Status]) -> bool:
+    # A running member gets a quorum soon, or stops.
+    if not FORCE.exists() or any(member.state == "running" for member in present):
+        return False
+    waiting = [member for member in present if member.state == "waiting"]
+    reason = reason_to_yield(waiting) if own in waiting else f"this member's data is {own.state}"
+    if reason:
+        refuse_force(reason)
+    return reason is None
 
 
 def find_cluster(own: Status) -> list[str]:
@@ -138,11 +162,12 @@ def find_cluster(own: Status) -> list[str]:
         if any(member.state == "primary" for member in present):
             return [member.address for member in present]
         reason = reason_to_wait(members)
-        is_newest = own.state == "waiting" and all(member.sequence <= own.sequence for member in present)
-        if (FORCE.exists() and is_newest) or (reason is None and ask_all(own) == members):
+        if is_forced(own, present) or (reason is None and ask_all(own) == members):
             return []
         if reason and reason != reported:
-            log(f"Waiting at position {own.sequence}: {reason}.")
+            message = f"Waiting at position {own.sequence}: {reason}."
+            WAITING.write_text(message)
+            log(message)
         reported = reason
         time.sleep(1)
 
@@ -181,6 +206,9 @@ def finish_join() -> None:
 
 
 def lacks_quorum(own: Status, component: str | None) -> bool:
+    # A member whose rows conflict leaves the cluster and keeps running. Its next start gets a full copy.
+    if server_status("wsrep_local_state_comment") == "Inconsistent":
+        return True
     # A server does not respond while it receives a copy, and goes on waiting for it when all others are gone.
     if JOINING.exists():
         return not any(member and member.state == "primary" for member in ask_all(own))
@@ -215,7 +243,9 @@ def main() -> int:
         create_tables()
     own = recover()
     threading.Thread(target=offer, args=(socket.create_server((ADDRESS, STATUS_PORT)), own), daemon=True).start()
+    refuse_force("it counts only if it is created while the member waits")
     peers = find_cluster(own)
+    WAITING.unlink(missing_ok=True)
     own.state = "running"
     FORCE.unlink(missing_ok=True)
     if peers:

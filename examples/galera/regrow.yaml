@@ -1,5 +1,7 @@
 # MariaDB Galera on three nodes, and two Icinga masters that use it by its name. See docs/guide/databases.md.
 app: monitoring
+# icinga.conf has the names of the instances, which edition 2 would begin with the app's.
+edition: 1
 environment:
   DB_PASSWORD: {secret: icinga-db}
 groups:

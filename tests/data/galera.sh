@@ -2,6 +2,8 @@
 # examples/galera on hosts 2 to 4 keeps every acknowledged row through a rolling update, the loss of a node, and the loss of all.
 # shellcheck source=tests/network/lib.sh disable=SC2016,SC2119
 . "$REPOSITORY/tests/network/lib.sh"
+# As on a cluster from `regrow cluster create`.
+export REGROW_EDITION=2
 trap '[ $? = 0 ] || { regrow status; regrow logs galeradb --tail 40; regrow logs icinga --tail 20; } || true' EXIT
 
 patiently() { soon "$@" >/dev/null || soon "$@" >/dev/null || soon "$@"; }
@@ -42,6 +44,7 @@ MYSQL_PWD=$(regrow shell client -- printenv DB_PASSWORD)
 export MYSQL_PWD
 
 sql 'CREATE TABLE orders (id int PRIMARY KEY)'
+has NO_ENGINE_SUBSTITUTION exits 1 sql 'CREATE TABLE unreplicated (id int) ENGINE = MyISAM'
 touch acknowledged
 for ((id = 1; id < 10000; id++)); do
     if sql "INSERT INTO orders VALUES ($id)" 2>/dev/null; then echo $id >>acknowledged; fi
@@ -66,6 +69,8 @@ is_whole
 soon is galeradb-0 founders
 
 echo '--- all nodes are lost, and the one with old data returns first'
+# Such a file from an earlier day must not start a cluster.
+touch /srv/galera/galeradb-{0,1}/start-alone
 hosts=("$(node_of galeradb-0)" "$(node_of galeradb-1)" "$(node_of galeradb-2)")
 power_off "${hosts[0]}"
 writes_go_on
@@ -77,6 +82,9 @@ for slot in 0 1; do
     soon has 'member 2 is absent' regrow logs "galeradb-$slot" --tail 1
     exits 1 on_member $slot 'SELECT 1'
 done
+soon has 'Waiting at position [0-9]+: member 2 is absent' regrow status
+touch /srv/galera/galeradb-0/start-alone
+soon has 'start-alone: member 1 has the newest data' regrow logs galeradb-0 --tail 1
 own_node "${hosts[2]}"
 is_whole
 soon has '^galeradb-0 galeradb-[12]$' founders
@@ -100,4 +108,10 @@ own_node "${hosts[1]}"
 regrow group scale galeradb 3
 is_whole
 soon has '^galeradb-0 galeradb-[12] galeradb-1$' founders
+
+echo '--- two nodes stay off, and an operator starts the third alone'
+for host in "${hosts[0]}" "${hosts[1]}"; do power_off "$host"; done
+patiently has 'member 0 is absent' regrow logs galeradb-2 --tail 1
+touch /srv/galera/galeradb-2/start-alone
+writes_go_on
 echo "$(wc -l <acknowledged) rows were acknowledged"
