@@ -1,8 +1,11 @@
-# SolrCloud from a Bazel workspace, on the ensemble of examples/zookeeper. Deploy that first.
+# SolrCloud from a Bazel workspace, on the ensemble of examples/zookeeper. Deploy that first, then run `regrow deploy` here.
+# The pinned Bazel is for Linux on x86-64. Other groups reach Solr at ${service.solr}.
 # Each node needs Java 11 to 23, procps, and a user solr. Solr has no login by default, so use the private network.
 #
 # It has not been run with Solr itself. Its test builds and runs this workspace with an archive of BusyBox's web server.
 app: search
+# In edition 1, the names zk and solr are the same for all apps.
+edition: 1
 tools:
   bazel:
     url: https://github.com/bazelbuild/bazel/releases/download/7.7.1/bazel-7.7.1-linux-x86_64
@@ -18,4 +21,6 @@ groups:
     data: [state]
     environment: {ZK_HOST: "${service.zk}"}
     check: /solr/admin/info/health?requireHealthyCores=true
+    # The check fails while a replica recovers or ZooKeeper is away, and a restart helps with neither.
+    replace_failing: 6h
     update: {health_within: 5m}

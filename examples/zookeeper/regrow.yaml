@@ -1,6 +1,8 @@
 # A ZooKeeper ensemble on three nodes. Each needs Debian's package `zookeeper`, and an agent that runs as root.
 # Other groups reach it at ${service.zk}.
 app: zookeeper
+# In edition 1, that name is the same for all apps.
+edition: 1
 groups:
   zk:
     size: 3

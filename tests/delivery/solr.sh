@@ -2,6 +2,8 @@
 # examples/solr is built by Bazel, and runs on the ensemble of examples/zookeeper. BusyBox's web server takes Solr's place.
 # shellcheck source=tests/network/lib.sh disable=SC2119
 . "$REPOSITORY/tests/network/lib.sh"
+# As on a cluster from `regrow cluster create`.
+export REGROW_EDITION=2
 
 archive=solr-9.8.1-slim
 mkdir -p www $archive/{bin,server}
@@ -10,6 +12,8 @@ install /dev/stdin $archive/bin/solr <<'END'
 #!/bin/bash -eu
 [ "$*" = 'start -f' ]
 . "$SOLR_INCLUDE"
+# As on a cluster from `regrow cluster create`.
+export REGROW_EDITION=2
 mkdir -p "$SOLR_HOME/solr/admin/info"
 exec 3<>"/dev/tcp/${ZK_HOST/://}"
 echo srvr >&3
