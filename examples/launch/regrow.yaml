@@ -11,7 +11,7 @@ jobs:
     parameters:
       env: {type: name, choices: [dev, prod]}
       role: {type: name, choices: [web, db]}
-      machine: {type: name, description: Its name. The same name never launches a second machine}
+      machine: {type: name, pattern: "[a-z][a-z0-9-]*", description: Its name. The same name never launches a second machine}
       eip: {type: boolean, default: false, description: Give it an elastic IP of the pool ROLE-ENV}
     concurrency: {keys: ["machine-${env}-${machine}"]}
     on_loss: retry

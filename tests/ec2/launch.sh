@@ -39,6 +39,7 @@ has "web7 +web +$id +running +10.1.1.[0-9]+ +$address" regrow job run machines e
 
 echo '--- refusals launch nothing'
 fails 'no free address' regrow job run launch env=prod role=web machine=web8 eip=true
+fails 'machine.*a-z' regrow job run launch env=prod role=web machine=Web_8
 fails 'has the role web' regrow job run launch env=prod role=db machine=web7
 fails 'dev has no machine web7' regrow job run terminate env=dev machine=web7
 has 'add --yes' exits 3 regrow ec2 terminate web7 --env prod --region us-east-1
@@ -54,10 +55,10 @@ is 2 living
 
 echo '--- a terminated machine frees its address, and a late repetition does not bring it back'
 regrow job run terminate env=prod machine=web7
+has "$address +free" regrow pool ls
 lacks web7 regrow job run machines env=prod
 fails 'needs another name' regrow job run launch env=prod role=web machine=web7
 is 1 living
-soon has "$address +free" regrow pool ls
 
 echo "--- from chat, with the guide's settings"
 # The server prints its address, and ends with its standard input.

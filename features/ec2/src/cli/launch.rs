@@ -56,7 +56,12 @@ impl Launch {
         if let Some(pool) = pool {
             say(format!("Waiting for an address of the pool {pool}."));
             let claim = pool::Change { pool, holder: machine.id.clone(), wait: self.wait };
-            machine.public_address = Some(claim.claim(agent).await?.address.to_string());
+            // Another launch can have taken the last address meanwhile.
+            let held = claim.claim(agent).await.map_err(|failure| {
+                let advice = format!("{name} keeps running without an address: repeat the request, or terminate it");
+                Failure::new(failure.code, format!("{failure}\n  {advice}"))
+            })?;
+            machine.public_address = Some(held.address.to_string());
         }
         save_artefact(&machine)?;
         if self.json { print_json(&machine) } else { print(&ls::table(&[machine])) }

@@ -88,6 +88,15 @@ pub(super) async fn check_free(client: &Client, name: &Name) -> Result<(), Failu
     Err(Failure::new(Code::Refused, format!("the pool {name} has no free address: `regrow pool ls` shows the holders")))
 }
 
+/// Frees the addresses of a holder in all pools, and waits until they can be claimed.
+pub(super) async fn release_all(client: &Client, holder: &str, wait: Duration) -> Result<(), Failure> {
+    let pools: Vec<PoolStatus> = client.get("/api/pools").await?;
+    for pool in pools.into_iter().filter(|pool| pool.held_by(holder).is_some()) {
+        Change { pool: pool.name, holder: holder.to_owned(), wait }.make(client, "release", |_| false).await?;
+    }
+    Ok(())
+}
+
 impl Change {
     /// Claims an address, and waits until the holder has it.
     pub(super) async fn claim(&self, client: &Client) -> Result<AddressStatus, Failure> {

@@ -1,8 +1,12 @@
 use super::environment::{EnvironmentFlags, retried};
+use super::pool;
 use clap::Args;
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, say};
 use regrow_model::Name;
+use std::time::Duration;
+
+const RELEASE_WAIT_MAX: Duration = Duration::from_secs(60);
 
 /// Terminate a machine that `regrow ec2 launch` has launched. Its elastic IP returns to its pool
 #[derive(Args)]
@@ -40,6 +44,10 @@ impl Terminate {
             return Err(Failure::failed(format!("cannot terminate {name}: EC2 does not know {id} yet; try again")));
         }
         say(format!("Terminated {name} ({id})."));
+        // The agent would notice it too, but a launch that follows at once needs the address.
+        if let Err(failure) = pool::release_all(agent, id, RELEASE_WAIT_MAX).await {
+            say(format!("warning: if it has an elastic IP, that is not free yet: {failure}"));
+        }
         Ok(())
     }
 }
