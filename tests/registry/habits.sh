@@ -18,9 +18,12 @@ has '"east"' get catalog/datacenters
 echo '--- quotes in filters, twice on one connection'
 is $'web\ndb' jq -r 'keys[]' <(get 'agent/services?filter=Service=="web"' 'localhost:8500/v1/agent/services?filter=Service!="web"')
 
-echo '--- a file of the second folder is removed'
+echo '--- a file of the second folder is removed, and leaves a check without its service'
+echo '{"check": {"name": "alive", "service_id": "web", "ttl": "1h"}}' >consul.d/check.json
+soon has alive get agent/checks
 rm consul.d/client/config.json
 soon is db services
+soon has 'the check alive of check.json is not used' cat n1.log
 
 echo '--- the latest output, which wakes no watcher'
 echo 'disk 10%' >reading

@@ -10,7 +10,8 @@ use regrow_agent::Ticker;
 use regrow_agent::config::dns::DnsConfig;
 use regrow_api::AgentError;
 use regrow_control::features::registry::{Definitions, Operation, Request};
-use regrow_model::Key;
+use regrow_model::registry::Id;
+use regrow_model::{Key, View};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -137,13 +138,43 @@ fn parse(files: &Files) -> (Operation, Vec<String>) {
 
 /// Registers the good files. The error names the others.
 pub(crate) async fn register(registry: &RegistryApi, files: &Files) -> Result<(), AgentError> {
-    let (operation, mut problems) = parse(files);
+    let (mut operation, mut problems) = parse(files);
+    let node = registry.node();
+    let (operation, orphans) = registry
+        .agent
+        .inspect(move |reconciler| {
+            let orphans = drop_orphaned_checks(&mut operation, reconciler.view(), &node);
+            (operation, orphans)
+        })
+        .await?;
+    problems.extend(orphans);
     match registry.change(Request { node: registry.node(), operation }).await {
         Ok(()) => {}
         Err(error @ AgentError::Unavailable(_)) => return Err(error),
         Err(error) => problems.push(format!("no file is used: {error}")),
     }
     if problems.is_empty() { Ok(()) } else { Err(AgentError::Usage(problems.join("\n"))) }
+}
+
+/// Takes out the checks whose service will not exist, which would refuse all files. Returns an error line for each.
+fn drop_orphaned_checks(operation: &mut Operation, view: &View, node: &Id) -> Vec<String> {
+    let Operation::Files { definitions: Definitions { endpoints, checks }, unreadable } = operation else {
+        return Vec::new();
+    };
+    let stays = |service: &Id| {
+        let registered = view.registrations.get(node, service);
+        registered.is_some_and(|endpoint| endpoint.file.as_ref().is_none_or(|file| unreadable.contains(file)))
+    };
+    let mut problems = Vec::new();
+    checks.retain(|id, (service, check)| {
+        let missing = service.as_ref().filter(|service| !endpoints.contains_key(*service) && !stays(service));
+        if let Some((service, file)) = missing.zip(check.file.as_ref()) {
+            problems
+                .push(format!("the check {id} of {file} is not used: no service with the id {service} is registered"));
+        }
+        missing.is_none()
+    });
+    problems
 }
 
 fn add(all: &mut Definitions, name: &str, text: &str) -> Result<(), String> {
