@@ -3,7 +3,7 @@
 //! **Flow.** Each chunk gives its [`Aggregates`]. They are merged on each node, and then on the agent that was asked, which
 //! makes the [`AggregateTable`].
 //!
-//! **Guarantees.** Counts are exact until the groups outgrow their memory. Then the rarest values are dropped, and the
+//! **Guarantees.** Counts are exact until the groups outgrow their memory. Then the last values by `sort` are dropped, and the
 //! result says by how much a count can be too low.
 
 mod summary;
@@ -18,7 +18,6 @@ use super::{fields, json};
 use regrow_model::spec::Statistic;
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
-use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::num::NonZeroU64;
 use summary::Summary;
@@ -44,6 +43,8 @@ pub struct Grouping {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Aggregates {
     lines: u64,
+    /// See [`Grouping::sort`].
+    sort: Statistic,
     by_value: BTreeMap<String, Series>,
     without_value: Series,
     /// See [`AggregateTable::undercount_max`].
@@ -61,7 +62,7 @@ struct Series {
 impl Grouping {
     /// Groups the lines of one chunk. `step`: also over time, in steps of so many milliseconds.
     pub(crate) fn apply<'a>(&self, lines: impl Iterator<Item = Line<'a>>, step: Option<NonZeroU64>) -> Aggregates {
-        let mut groups = Aggregates::default();
+        let mut groups = Aggregates { sort: self.sort, ..Aggregates::default() };
         for line in lines {
             let text = regrow_text::without_colours(line.text);
             let [value, number] = fields::at(&text, [self.by.as_deref(), self.stats.as_deref()]);
@@ -81,6 +82,9 @@ impl Grouping {
 
 impl Aggregates {
     pub(crate) fn merge(&mut self, other: Aggregates) {
+        if self.lines == 0 {
+            self.sort = other.sort;
+        }
         self.lines += other.lines;
         self.undercount_max += other.undercount_max;
         self.without_value.merge(other.without_value);
@@ -88,7 +92,7 @@ impl Aggregates {
             self.by_value.entry(value).or_default().merge(series);
         }
         if self.bytes() > BYTES_MAX {
-            self.drop_rare_values();
+            self.drop_last_values();
         }
     }
 
@@ -107,23 +111,30 @@ impl Aggregates {
     }
 
     /// Frees half of the memory, so that the next merge need not sort again.
-    fn drop_rare_values(&mut self) {
-        let mut all = Vec::from_iter(std::mem::take(&mut self.by_value));
-        all.sort_by_key(|(_, series)| Reverse(series.total.lines));
+    fn drop_last_values(&mut self) {
+        let all = std::mem::take(&mut self.by_value).into_iter();
+        let mut ranked = Vec::from_iter(all.map(|(value, series)| (series.rank(self.sort), value, series)));
+        ranked.sort_by(|(one, ..), (other, ..)| other.total_cmp(one));
         let mut bytes = 0;
-        for (value, series) in all {
+        let mut dropped_lines_max = 0;
+        for (_, value, series) in ranked {
             if bytes > BYTES_MAX / 2 {
-                // No dropped value loses more lines than the most frequent of them.
-                self.undercount_max += series.total.lines;
-                return;
+                dropped_lines_max = dropped_lines_max.max(series.total.lines);
+            } else {
+                bytes += value.len() + series.bytes();
+                self.by_value.insert(value, series);
             }
-            bytes += value.len() + series.bytes();
-            self.by_value.insert(value, series);
         }
+        self.undercount_max += dropped_lines_max;
     }
 }
 
 impl Series {
+    /// Its figure for sorting. Without a number it comes last.
+    fn rank(&self, sort: Statistic) -> f64 {
+        self.total.get(sort).unwrap_or(f64::NEG_INFINITY)
+    }
+
     fn add(&mut self, start: Option<u64>, number: Option<f64>) {
         self.total.add(number);
         if let Some(start) = start {

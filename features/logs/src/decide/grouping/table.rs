@@ -16,7 +16,7 @@ pub struct AggregateTable {
     pub rows: Vec<AggregateRow>,
     /// The matching lines that are in no row.
     pub other_lines: u64,
-    /// Above 0, the result was cut: rare values were dropped, and each row can lack up to so many of its lines.
+    /// Above 0, the result was cut: the smallest rows were dropped, and each row can lack up to so many of its lines.
     pub undercount_max: u64,
 }
 
@@ -47,7 +47,7 @@ impl AggregateTable {
         let all = with_value.chain([(None, &groups.without_value)]).filter(|(_, series)| series.total.lines > 0);
         let mut ranked = Vec::new();
         for (value, series) in all {
-            ranked.push((series.total.get(grouping.sort).unwrap_or(f64::NEG_INFINITY), value, series));
+            ranked.push((series.rank(grouping.sort), value, series));
         }
         ranked.sort_by(|(one, ..), (other, ..)| other.total_cmp(one));
         ranked.truncate(grouping.limit.unwrap_or(DEFAULT_LIMIT));
@@ -66,7 +66,7 @@ impl AggregateTable {
     pub fn cut_notice(&self) -> Option<String> {
         let lines = counted(self.undercount_max as usize, "line");
         (self.undercount_max > 0).then(|| {
-            format!("the result was cut: the field has too many values, so rare ones are missing, and each row can lack up to {lines}")
+            format!("the result was cut: the field has too many values, so the smallest rows are missing, and each row can lack up to {lines}")
         })
     }
 }

@@ -49,6 +49,18 @@ fn a_million_values_are_cut_and_a_late_frequent_one_is_found() {
 }
 
 #[test]
+fn a_cut_keeps_the_greatest_sum() {
+    let by_sum = Grouping { sort: Statistic::Sum, ..by_city() };
+    let mut chunk = by_sum.apply([Line { text: "city=Zug n=999", ..Line::default() }].into_iter(), None);
+    (0..70_000).for_each(|city| chunk.add(Some(&city.to_string()), None, Some(1.0)));
+    let mut all = Aggregates::default();
+    all.merge(chunk);
+    let table = AggregateTable::of(&all, &by_sum);
+    assert!(table.cut_notice().is_some());
+    assert_eq!(table.rows[0].label(&by_sum), "Zug");
+}
+
+#[test]
 fn figures_are_rounded_for_people() {
     assert_eq!([0.0, 1200.0, -12.346, 0.001_234, 1e20].map(rounded), ["0", "1200", "-12.35", "0.00123", "1.00e20"]);
 }
