@@ -65,7 +65,7 @@ echo "tools: {packer: {url: 'http://127.0.0.1:8001/packer', sha256: '$(sha256sum
 regrow packer build -var 'text=a b' note.pkr.hcl
 is 'a b' cat note
 echo '{"builders": [{"type": "file", "content": "json", "target": "note"}]}' >note.json
-regrow packer build note.json
+has ,artifact-count,1 regrow packer build -machine-readable -on-error=abort note.json
 is json cat note
 echo '{"builders": [{"type": "amazon-chroot", "region": "us-east-1", "source_ami": "ami-0", "ami_name": "web"}]}' >chroot.json
 has 'The pinned Packer takes it' regrow packer validate chroot.json

@@ -97,6 +97,25 @@ struct Input {
     force: bool,
     #[arg(long, hide = true)]
     color: Option<bool>,
+    #[command(flatten)]
+    for_packer: PackerFlags,
+}
+
+// Only Packer itself has these flags. A doc comment would replace the help of the commands.
+#[derive(Args)]
+struct PackerFlags {
+    #[arg(long, hide = true)]
+    debug: bool,
+    #[arg(long, hide = true)]
+    machine_readable: bool,
+    #[arg(long, hide = true)]
+    syntax_only: bool,
+    #[arg(long, hide = true)]
+    timestamp_ui: bool,
+    #[arg(long, hide = true)]
+    on_error: Option<String>,
+    #[arg(long, hide = true)]
+    parallel_builds: Option<u32>,
 }
 
 /// Lets flags have one dash, as in Packer.
@@ -178,6 +197,9 @@ impl Packer {
 
 impl Input {
     fn plan(&self) -> Result<Plan, Error> {
+        if let Some(flag) = self.for_packer.words().first() {
+            return Err(Error::Unsupported(format!("the flag {flag} needs Packer itself")));
+        }
         let selection = Selection { only: &self.only, except: &self.except, replaces: self.force };
         Template::read(&self.template)?.plan(&self.var_file, &self.var, &selection)
     }
@@ -191,7 +213,21 @@ impl Input {
         words.extend(lists.map(|(flag, all)| format!("-{flag}={}", all.join(","))));
         words.extend(self.force.then(|| "-force".to_owned()));
         words.extend(self.color.map(|color| format!("-color={color}")));
+        words.extend(self.for_packer.words());
         words.into_iter().map(OsString::from).chain([self.template.clone().into()]).collect()
+    }
+}
+
+impl PackerFlags {
+    fn words(&self) -> Vec<String> {
+        let mut words = Vec::new();
+        words.extend(self.debug.then(|| "-debug".to_owned()));
+        words.extend(self.machine_readable.then(|| "-machine-readable".to_owned()));
+        words.extend(self.syntax_only.then(|| "-syntax-only".to_owned()));
+        words.extend(self.timestamp_ui.then(|| "-timestamp-ui".to_owned()));
+        words.extend(self.on_error.as_ref().map(|action| format!("-on-error={action}")));
+        words.extend(self.parallel_builds.map(|count| format!("-parallel-builds={count}")));
+        words
     }
 }
 
