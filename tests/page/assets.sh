@@ -40,6 +40,11 @@ test ! -e changed
 is '[]' regrow job runs --json
 for path in plain/css/own.css styled/{settings.ini,.hidden.css,link.css}; do is 404 status "$path"; done
 
+echo '--- an executable stylesheet is served, and a script of such a name runs'
+echo 'p {}' | install /dev/stdin bin/unzipped.css
+printf '#!/bin/sh\necho; echo made\n' | install /dev/stdin bin/made.css
+is $'p {}\nmade' curl -fs 127.0.0.1:8500/cgi-bin/styled/{unzipped,made}.css
+
 echo '--- the same script runs when it is called'
 is 200 status styled/change
 test -e changed

@@ -65,15 +65,23 @@ pub(super) async fn serve(folder: &ScriptFolder, relative: &str) -> Option<Resul
     let folder = folder.clone();
     let relative = relative.to_owned();
     let served = tokio::task::spawn_blocking(move || {
-        if is_script(folder.folder.as_ref(), relative.split('/').next()?) {
+        let content = read(&folder, &relative);
+        // Archives from Windows make every file executable.
+        let is_plain_file = content.as_deref().is_some_and(|bytes| !is_program(bytes));
+        if !is_plain_file && is_script(folder.folder.as_ref(), relative.split('/').next()?) {
             return None;
         }
-        Some(match read(&folder, &relative) {
+        Some(match content {
             Some(bytes) => Ok(([(header::CONTENT_TYPE, content_type)], bytes).into_response()),
             None => Err(not_found(format!("the folder has no such file of up to {} MiB", folder.output_mib))),
         })
     });
     served.await.ok()?
+}
+
+fn is_program(content: &[u8]) -> bool {
+    let start = content.strip_prefix("\u{feff}".as_bytes()).unwrap_or(content);
+    start.starts_with(b"#!") || start.starts_with(b"\x7fELF")
 }
 
 /// Follows no link, because the agent can read more than the scripts' user.
