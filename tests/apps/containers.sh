@@ -93,3 +93,20 @@ is 2 docker run --rm -v pages:/notes box busybox grep -c KEY=opens-the-notes /no
 echo "--- two apps do not get one volume"
 notes desk api-data true
 has 'the app desk has the volume' exits 3 notes desk-api data true
+
+echo "--- the agent dies while Docker starts a release command, and returns after its end"
+mkdir migrates runs
+cat >migrates/regrow.yaml <<END
+app: migrates
+release: [busybox, sh, -c, 'echo ran >>/runs/all']
+groups:
+  web: {provider: docker, image: box, init: true, port: 3000, check: /, volumes: ['$PWD/runs:/runs'], placement: {nodes: [n1]}}
+END
+exec 3< <(timeout 120 docker events --since "$EPOCHREALTIME" --filter event=connect)
+start 1 deploy regrow deploy -C migrates
+read -ru 3
+stop KILL n1
+soon has migrates-release docker ps --filter status=exited
+agent 1 --master-key master.key
+wait "$(<deploy.pid)"
+is ran cat runs/all

@@ -11,21 +11,22 @@ worker: until test -e $PWD/www/crash; do sleep 0.1; done; exit 1
 END
 shop() { (cd shop && regrow "$@"); }
 
-echo "--- a variable is added to those that the app runs with, not to those of the last file"
 echo SIZE=1 >first.env
-printf 'SIZE=2\nDEBUG=true\n' >second.env
 deploy --env-file first.env
+
+echo "--- a worker that crashes holds up neither a new domain nor its own stop"
+touch www/crash
+soon has 'shop-worker.* exited . times in a row' regrow deploy ls shop
+has https://shop.test shop domain add shop.test
+timeout 60 regrow scale worker=0 --app shop
+
+echo "--- a variable is added to those that the app runs with, not to those of the last file"
+printf 'SIZE=2\nDEBUG=true\n' >second.env
 deploy --env-file second.env
 has 'Changed variables: DEBUG, SIZE' shop rollback
 is "SIZE='1'" shop env ls --show
 shop env set MODE=3
 is '1 3' xargs -a www/index.html
-
-echo "--- a worker that crashes holds up neither a new domain nor its own stop"
-touch www/crash
-soon has 'shop-worker exited . times in a row' regrow deploy ls shop
-has https://shop.test shop domain add shop.test
-timeout 60 regrow scale worker=0 --app shop
 
 echo "--- a broken spec is named"
 echo 'app: [' >shop/regrow.yaml
