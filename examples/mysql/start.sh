@@ -21,7 +21,7 @@ open_keyring() {
     mkdir $private/open
     gocryptfs -q -fg -allow_other -passfile "$KEYRING_PASSWORD" $sealed $private/open &
     until mountpoint -q $private/open; do
-        kill -0 $! 2>/dev/null || { echo "cannot open $sealed: is keyring-password still its password?" >&2 && exit 1; }
+        kill -0 $! 2>/dev/null || { echo "cannot open $sealed: if keyring-password was set again, undo that with regrow secret restore" >&2 && exit 1; }
         sleep 0.1
     done
     # MySQL writes this file first. At its start it copies the file over the keyring, even if a power cut has left half of it.
@@ -49,6 +49,7 @@ create_tables() {
 mysqld=$(realpath "$(command -v mysqld)")
 # With its own option `user`, mysqld would create the keyring while it is still root.
 server=(setpriv --reuid mysql --regid mysql --init-groups "$mysqld" --defaults-file="$PWD/my.cnf")
+[[ $("$mysqld" --version) != *MariaDB* ]] || { echo "$mysqld is MariaDB: put MySQL first on the agent's PATH" >&2 && exit 1; }
 plugins=$("$mysqld" --no-defaults --verbose --help | awk '$1 == "plugin-dir" {print $2}')
 install -d -o mysql -m 700 $data
 [ -d $sealed ] || create_keyring

@@ -52,6 +52,15 @@ is '' exits 1 plain_files
 is '' ls -A /run/mysql-keyring
 has 'not allowed|denied' exits 1 mariadb --no-defaults -h 127.0.0.1 -u root -e 'SELECT 1'
 
+echo '--- the password is replaced by mistake, and a renamed group cannot return to the old one'
+has 'regrow secret restore keyring-password 1' regrow secret set keyring-password --random
+soon has 'rolled.back' regrow events
+sed -i 's/^  db:/  mysql:/' regrow.yaml
+regrow apply
+soon has 'regrow secret restore' regrow logs mysql
+regrow secret restore keyring-password 1
+soon is "$(wc -l <stored)" sql 'SELECT COUNT(*) FROM shop.cards'
+
 echo '--- the search would find a plain keyring, and a plain row'
 cp "$(keyring)" /srv/copy
 sql "ALTER TABLE shop.cards ENCRYPTION='N'; FLUSH TABLES shop.cards FOR EXPORT"

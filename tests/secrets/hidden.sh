@@ -72,6 +72,8 @@ is "password=\"$mark-2\"" cat own/app.conf
 soon has '2 of 2 healthy' regrow status
 regrow template diff app >answers/diff 2>&1
 has 'password=\*\*\*' regrow job run leak
+has 'no version 9; it has 1, 2, 3' exits 4 regrow secret restore password 9
+has 'version 4.*Nothing was changed' regrow secret restore password 2 --dry-run
 
 echo "--- a new master key must be on all nodes"
 regrow secret new-key n1.key

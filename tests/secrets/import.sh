@@ -37,6 +37,7 @@ spec() { echo "{cluster: prod, groups: {app: {size: 0, command: [$1], environmen
 as_ci secret set shop-new --random
 has '--secret pin' exits 3 as_ci secret set pin --random
 has '--secret pin' exits 3 as_ci secret rm pin
+has '--secret pin' exits 3 as_ci secret restore pin 1
 has admin exits 3 as_ci secret rotate
 spec app shop-db; as_ci apply
 spec app pin; has '--secret pin' exits 3 as_ci apply

@@ -4,13 +4,14 @@
 //! |---|---|
 //! | `GET /api/secrets` | [`SecretsStatus`] |
 //! | `POST /api/secrets` with [`SetSecrets`] | a list of [`SetSecret`] |
+//! | `POST /api/secrets/{name}/restore` with [`RestoreSecret`] | the same |
 //! | `POST /api/secrets/{name}/remove` | as for `/api/apply` |
 //! | `POST /api/secrets/rotate` with [`Rotate`] | [`Rotated`] |
 
 use super::cluster::{Changed, command, may_use};
 use crate::Agent;
 use crate::secrets::SecretsApi;
-use crate::secrets::wire::{Rotated, SetSecret, SetSecrets};
+use crate::secrets::wire::{RestoreSecret, Rotated, SetSecret, SetSecrets};
 use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::routing::{get, post};
@@ -35,6 +36,7 @@ type Backend = State<(Arc<SecretsApi>, Agent)>;
 pub(crate) fn api(secrets: Arc<SecretsApi>, agent: Agent) -> Api {
     Api::new("/api/secrets", PERMISSIONS)
         .route("/api/secrets", get(status).post(set))
+        .route("/api/secrets/{name}/restore", post(restore))
         .route("/api/secrets/{name}/remove", post(remove))
         .route("/api/secrets/rotate", post(rotate))
         .with_state((secrets, agent))
@@ -54,6 +56,19 @@ async fn set(
     let request: SetSecrets = serde_json::from_slice(&body).map_err(malformed)?;
     request.values.keys().try_for_each(|name| may_use(&context, name.as_str()))?;
     let (results, cause) = secrets.set(request).await?;
+    Ok((cause.map(Extension), Json(results)))
+}
+
+async fn restore(
+    State((secrets, _)): Backend,
+    context: Extension<RequestContext>,
+    Path(secret): Path<String>,
+    body: Bytes,
+) -> Result<(Option<Extension<CauseId>>, Json<Vec<SetSecret>>), Refusal> {
+    let name = name(&secret)?;
+    may_use(&context, name.as_str())?;
+    let request: RestoreSecret = read(body)?;
+    let (results, cause) = secrets.restore(name, request).await?;
     Ok((cause.map(Extension), Json(results)))
 }
 

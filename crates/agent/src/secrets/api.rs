@@ -1,11 +1,11 @@
 //! The backend of `/api/secrets`.
 
 use super::rotation::stored;
-use super::wire::{Rotate, Rotated, SetSecret, SetSecrets};
+use super::wire::{RestoreSecret, Rotate, Rotated, SetSecret, SetSecrets};
 use super::{rotation, submit};
 use crate::Agent;
 use regrow_api::AgentError;
-use regrow_control::features::secret::{self, Request, SecretsStatus};
+use regrow_control::features::secret::{self, Request, SecretError, SecretsStatus};
 use regrow_encryption::Key;
 use regrow_model::limits::SECRET_BYTES_MAX;
 use regrow_model::secret::{Keyring, SealedValue};
@@ -41,6 +41,27 @@ impl SecretsApi {
             SetSecret { name, version: version + u64::from(dry_run && changed), changed, used_by }
         };
         Ok((values.into_keys().map(result).collect(), cause))
+    }
+
+    /// Sets a secret to the value of one of its earlier versions.
+    pub(crate) async fn restore(
+        &self,
+        name: Name,
+        RestoreSecret { version, dry_run }: RestoreSecret,
+    ) -> Result<(Vec<SetSecret>, Option<CauseId>), AgentError> {
+        let secrets = self.0.inspect(|reconciler| reconciler.view().secrets.clone()).await?;
+        let Some(secret) = secrets.get(&name) else {
+            return Err(AgentError::NotFound(SecretError::NotFound(name).to_string()));
+        };
+        let Some(sealed) = secret.versions.get(&version).cloned() else {
+            let kept = Vec::from_iter(secret.versions.keys().map(u64::to_string)).join(", ");
+            return Err(AgentError::NotFound(format!("the secret `{name}` has no version {version}; it has {kept}")));
+        };
+        let keyring = stored(&self.0).await?;
+        let label = name.to_string();
+        let opened = self.0.keychain().blocking(move |keychain| keychain.unseal(&keyring, &label, &sealed));
+        let value = opened.await.map_err(AgentError::Refused)?;
+        self.set(SetSecrets { values: [(name, value)].into(), dry_run }).await
     }
 
     /// Seals all data keys with the first master key of the nodes' sources. Calling it again continues a rotation.

@@ -17,6 +17,17 @@ pub struct SetSecrets {
     pub dry_run: bool,
 }
 
+/// The earlier value that a secret is to have again.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RestoreSecret {
+    /// One of the kept versions.
+    pub version: u64,
+    /// Only say what would change.
+    #[serde(default)]
+    pub dry_run: bool,
+}
+
 /// The result of setting one secret.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SetSecret {

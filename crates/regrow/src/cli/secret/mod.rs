@@ -1,5 +1,6 @@
 mod import;
 mod master_key;
+mod restore;
 mod set;
 
 use clap::{Args, Subcommand};
@@ -41,6 +42,7 @@ enum Command {
         /// The secret
         name: Name,
     },
+    Restore(restore::Restore),
     Import(import::Import),
     NewKey(master_key::NewKey),
     Rotate(master_key::Rotate),
@@ -50,6 +52,7 @@ impl Secret {
     pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
         match self.command {
             Command::Set(command) => command.run(&target.client()?).await,
+            Command::Restore(command) => command.run(&target.client()?).await,
             Command::Import(command) => command.run(&target.client()?).await,
             Command::NewKey(command) => target.require_node("secret new-key").and_then(|()| command.run()),
             Command::Rotate(command) => command.run(&target.client()?).await,

@@ -32,7 +32,7 @@ pub(super) struct Set {
 pub(super) struct Options {
     /// Print what would change, without changing it
     #[arg(long)]
-    dry_run: bool,
+    pub(super) dry_run: bool,
     /// Print JSON instead of text
     #[arg(long)]
     json: bool,
@@ -55,6 +55,16 @@ impl Options {
         let values: BTreeMap<&Name, &str> = values.iter().map(|(name, value)| (name, value.expose())).collect();
         let results: Vec<SetSecret> =
             client.post("/api/secrets", &json!({"values": values, "dry_run": self.dry_run})).await?;
+        self.report(&results)?;
+        let replaced =
+            results.iter().filter(|secret| secret.changed && secret.version > 1 && !secret.used_by.is_empty());
+        for SetSecret { name, version, .. } in replaced.filter(|_| !self.json && !self.dry_run) {
+            say(format!("To undo this, run `regrow secret restore {name} {}`.", version - 1));
+        }
+        Ok(())
+    }
+
+    pub(super) fn report(&self, results: &[SetSecret]) -> Result<(), Failure> {
         if self.json {
             return print_json(&results);
         }
