@@ -65,6 +65,9 @@ pub(super) const CASES: &[Entry] = cases![
         refused(t.store.put(both).await, |error| matches!(error, Error::LeaseProvided));
         let missing = PutRequest { key: t.key("no"), ..keep };
         refused(t.store.put(missing).await, |error| matches!(error, Error::KeyNotFound));
+        for id in [one, two] {
+            t.store.lease_revoke(id).await.expect("revoke");
+        }
     }),
     ("revocation deletes the keys in one revision", async |t| {
         let id = grant(&t, 60).await;

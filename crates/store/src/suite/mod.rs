@@ -47,7 +47,10 @@ impl Case {
     /// Runs the case.
     pub async fn run(&self, harness: &dyn Harness) {
         let store = harness.open();
-        (self.run)(Trial { harness, store, name: self.name }).await;
+        (self.run)(Trial { harness, store: store.clone(), name: self.name }).await;
+        // The expiry of a lease would delete its keys, and so take a revision in the middle of a later case.
+        let leases = store.leases().await.expect("leases").leases;
+        assert!(leases.is_empty(), "the case \"{}\" leaves the leases {leases:?}", self.name);
     }
 }
 
