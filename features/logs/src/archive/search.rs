@@ -79,6 +79,8 @@ impl Search {
     fn work(&self, progress: &Mutex<Progress<'_>>) {
         // Threads that share a regular expression contend for its cache.
         let (query, mut lines) = (self.query.clone(), Vec::new());
+        // With many values, a merge after each chunk would take longer than its scan, and hold the lock meanwhile.
+        let mut groups = None;
         while let Some((task, has_all_hits)) = self.next_task(progress) {
             if has_all_hits
                 && self.grouping.is_none()
@@ -93,7 +95,15 @@ impl Search {
                     let matches = query.candidates(&lines, first).filter(|(number, line)| {
                         task.numbers.contains(number) && self.times.contains(&line.time) && query.matches(line)
                     });
-                    let found = self.summarize(task.source, matches.collect());
+                    let matches = Vec::from_iter(matches);
+                    if let Some(grouping) = &self.grouping {
+                        grouping.apply(
+                            matches.iter().map(|(_, line)| *line),
+                            self.step,
+                            groups.get_or_insert_default(),
+                        );
+                    }
+                    let found = self.summarize(task.source, matches);
                     lock(progress).found.merge(found, self.limit);
                 }
                 Err(error) => {
@@ -102,6 +112,7 @@ impl Search {
                 }
             }
         }
+        lock(progress).found.merge(Found { groups, ..Found::default() }, self.limit);
     }
 
     /// Counts a chunk that lies within one step, without a scan.
@@ -141,9 +152,6 @@ impl Search {
                 let following = std::iter::from_fn(|| times.next_if(|time| same_step.contains(time))).count();
                 *found.histogram.entry(start).or_default() += 1 + following as u64;
             }
-        }
-        if let Some(grouping) = &self.grouping {
-            found.groups = Some(grouping.apply(matches.iter().map(|(_, line)| *line), self.step));
         }
         if self.limit == 0 {
             return found;

@@ -1,7 +1,7 @@
 //! Counts and sums of lines, grouped by the value of a field.
 //!
-//! **Flow.** Each chunk gives its [`Aggregates`]. They are merged on each node, and then on the agent that was asked, which
-//! makes the [`AggregateTable`].
+//! **Flow.** Each thread adds its chunks to its own [`Aggregates`]. Those are merged on each node, and then on the agent that
+//! was asked, which makes the [`AggregateTable`].
 //!
 //! **Guarantees.** Counts are exact until the groups outgrow their memory. Then the last values by `sort` are dropped, and the
 //! result says by how much a count can be too low.
@@ -60,9 +60,14 @@ struct Series {
 }
 
 impl Grouping {
-    /// Groups the lines of one chunk. `step`: also over time, in steps of so many milliseconds.
-    pub(crate) fn apply<'a>(&self, lines: impl Iterator<Item = Line<'a>>, step: Option<NonZeroU64>) -> Aggregates {
-        let mut groups = Aggregates { sort: self.sort, ..Aggregates::default() };
+    /// Adds the lines of one chunk to `groups`. `step`: also over time, in steps of so many milliseconds.
+    pub(crate) fn apply<'a>(
+        &self,
+        lines: impl Iterator<Item = Line<'a>>,
+        step: Option<NonZeroU64>,
+        groups: &mut Aggregates,
+    ) {
+        groups.sort = self.sort;
         for line in lines {
             let text = regrow_text::without_colours(line.text);
             let [value, number] = fields::at(&text, [self.by.as_deref(), self.stats.as_deref()]);
@@ -76,7 +81,7 @@ impl Grouping {
             let start = step.map(|step| line.time - line.time % step);
             groups.add(value.as_deref(), start, number);
         }
-        groups
+        groups.limit_memory();
     }
 }
 
@@ -91,6 +96,10 @@ impl Aggregates {
         for (value, series) in other.by_value {
             self.by_value.entry(value).or_default().merge(series);
         }
+        self.limit_memory();
+    }
+
+    fn limit_memory(&mut self) {
         if self.bytes() > BYTES_MAX {
             self.drop_last_values();
         }

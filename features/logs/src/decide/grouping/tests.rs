@@ -5,7 +5,9 @@ fn by_city() -> Grouping {
 }
 
 fn groups(texts: &[impl AsRef<str>]) -> Aggregates {
-    by_city().apply(texts.iter().map(|text| Line { text: text.as_ref(), ..Line::default() }), None)
+    let mut groups = Aggregates::default();
+    by_city().apply(texts.iter().map(|text| Line { text: text.as_ref(), ..Line::default() }), None, &mut groups);
+    groups
 }
 
 #[test]
@@ -49,9 +51,17 @@ fn a_million_values_are_cut_and_a_late_frequent_one_is_found() {
 }
 
 #[test]
+fn the_groups_of_a_thread_are_cut_before_any_merge() {
+    let all = groups(&Vec::from_iter((0..70_000).map(|city| format!("city={city}"))));
+    assert!(all.bytes() <= BYTES_MAX);
+    assert_eq!(all.undercount_max, 1);
+}
+
+#[test]
 fn a_cut_keeps_the_greatest_sum() {
     let by_sum = Grouping { sort: Statistic::Sum, ..by_city() };
-    let mut chunk = by_sum.apply([Line { text: "city=Zug n=999", ..Line::default() }].into_iter(), None);
+    let mut chunk = Aggregates::default();
+    by_sum.apply([Line { text: "city=Zug n=999", ..Line::default() }].into_iter(), None, &mut chunk);
     (0..70_000).for_each(|city| chunk.add(Some(&city.to_string()), None, Some(1.0)));
     let mut all = Aggregates::default();
     all.merge(chunk);
