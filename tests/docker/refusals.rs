@@ -140,3 +140,18 @@ fn take_a_port_and_stop_docker(role: Role) {
     assert_eq!(incarnation(), waiting, "no start is tried without Docker");
     assert_eq!(engine.containers().len(), 1);
 }
+
+/// Docker hangs like this when a pause meets the start of a check's command.
+#[test]
+fn a_paused_container_is_stopped_while_docker_hangs() {
+    needs!(DOCKER);
+    let node = Node::start();
+    node.apply(&spec(BASE, "drain: 0s, stop: {grace: 1s}"));
+    let container = node.container("web");
+    let pid = node.engine.sh(&format!("docker inspect --format '{{{{.State.Pid}}}}' {container}"));
+    node.engine.sh(&format!("docker pause {container}; kill -STOP $(cat pid)"));
+    node.cluster.ok(&["group", "scale", "web", "0"]);
+    let ended = node.engine.try_sh(&format!("timeout 60 tail --pid {pid} -f /dev/null"));
+    node.engine.sh("kill -CONT $(cat pid)");
+    ended.expect("the container ends without Docker");
+}

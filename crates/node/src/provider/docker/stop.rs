@@ -84,6 +84,21 @@ impl Containers {
         };
         let Err(refusal) = asked.await else { return Ok(()) };
         let sent = crate::signal::send(container.process, signal.parse().unwrap_or(Signal::SIGTERM));
+        if let Err(source) = thaw(container) {
+            tracing::debug!("cannot thaw container {}: {source}", container.id.short());
+        }
         sent.map(drop).map_err(|source| io_error(refusal.text, &source))
+    }
+}
+
+/// Unpauses a container without Docker, which hangs if a pause meets the start of a check's command. With cgroup v1, a
+/// paused process does not even act on SIGKILL.
+fn thaw(container: RunningContainer) -> std::io::Result<()> {
+    let groups = std::fs::read_to_string(format!("/proc/{}/cgroup", container.process.pid))?;
+    let freezer = groups.lines().find_map(|line| line.split_once(":freezer:"));
+    // Another process may have got its process id.
+    match freezer.filter(|(_, group)| group.contains(&container.id.to_string())) {
+        Some((_, group)) => std::fs::write(format!("/sys/fs/cgroup/freezer{group}/freezer.state"), "THAWED"),
+        None => Ok(()),
     }
 }
