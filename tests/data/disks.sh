@@ -61,6 +61,8 @@ test ! -e journal
 mount --bind disk db
 soon is 3 starts
 test -d journal
+# After three refused starts, the version counts as failed until it has been healthy.
+soon is healthy eval 'regrow status --json | jq -r .health'
 
 with_disk blank
 is_refused 'replaced by an empty one'
