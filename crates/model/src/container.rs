@@ -2,6 +2,7 @@
 
 use crate::link::Connectivity;
 use crate::process::{LogKeep, ProcessId};
+use crate::sandbox::Sandbox;
 use crate::secret::SecretVariable;
 use crate::spec::{ContainerSettings, ExtraPort, Limits};
 use serde::{Deserialize, Serialize};
@@ -62,6 +63,9 @@ pub struct Container {
     /// The services that it calls, and its own address if that is private.
     #[serde(default, skip_serializing_if = "Connectivity::is_empty")]
     pub connectivity: Connectivity,
+    /// With a sandbox it gains no privileges, and has an app's limits. The scripts of its checks run in the sandbox.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sandbox: Option<Box<Sandbox>>,
     /// Resource limits.
     pub limits: Limits,
     /// Output kept.

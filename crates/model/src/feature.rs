@@ -84,10 +84,12 @@ pub enum Feature {
     ScriptAssets,
     /// Edition 2, and the settings that `regrow env`, `domain`, `scale` and `app rename` store.
     AppSettings,
+    /// `sandbox` of an app, a group or a job.
+    Sandbox,
 }
 
 impl Feature {
-    const ALL: [Feature; 37] = [
+    const ALL: [Feature; 38] = [
         Feature::CheckHeaders,
         Feature::CheckUser,
         Feature::NodeGoal,
@@ -125,6 +127,7 @@ impl Feature {
         Feature::Dashboards,
         Feature::ScriptAssets,
         Feature::AppSettings,
+        Feature::Sandbox,
     ];
 
     /// Its name in records and messages.
@@ -155,6 +158,7 @@ impl Feature {
             Feature::Dashboards => "dashboards",
             Feature::ScriptAssets => "scripts.assets",
             Feature::AppSettings => "edition 2, env, domain, scale",
+            Feature::Sandbox => "sandbox",
             Feature::Decrypt => "deploy.decrypt",
             Feature::BudgetScope => "governor.budget.scope",
             Feature::CommitArchive => "commit archive",
@@ -207,6 +211,7 @@ impl Feature {
             | Feature::Dashboards
             | Feature::ScriptAssets
             | Feature::AppSettings
+            | Feature::Sandbox
             | Feature::LogOptions
             | Feature::ContainerSettings
             | Feature::StoreReplace => node.features.contains(self.as_str()),
@@ -286,6 +291,7 @@ impl Feature {
     fn of_job(job: &spec::Job) -> BTreeSet<Feature> {
         let used = [
             job.link_variables().first().map(|_| Feature::LinkVariables),
+            job.app_sandbox.as_ref().map(|_| Feature::Sandbox),
             job.group.as_ref().map(|_| Feature::Shell),
             (!job.environment.is_empty()).then_some(Feature::JobEnvironment),
         ];
@@ -308,6 +314,7 @@ impl Feature {
             (!group.explicit_limits.is_empty()).then_some(Feature::DataIdentity),
             group.at_most_one.then_some(Feature::AtMostOne),
             group.link_variables().first().map(|_| Feature::LinkVariables),
+            group.app_sandbox.as_ref().map(|_| Feature::Sandbox),
             group.once.then_some(Feature::Once),
             group.update.canary.map(|_| Feature::Canary),
             group.inline_secrets().next().map(|_| Feature::InlineSecrets),

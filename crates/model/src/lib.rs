@@ -46,6 +46,7 @@ pub mod registry;
 mod resources;
 pub mod revision;
 pub mod run;
+pub mod sandbox;
 pub mod secret;
 pub mod spec;
 pub mod time;

@@ -2,6 +2,7 @@
 
 use crate::event::Draft;
 use crate::key::{Change, Key};
+use crate::sandbox::Sandbox;
 use crate::spec::Check;
 use crate::{Action, CauseId, InstanceId, Name, Ref, Time};
 use serde::Serialize;
@@ -159,4 +160,6 @@ pub struct CheckTarget {
     pub directory: String,
     /// The user of the instance's process, which scripts run as. `None`: the agent's.
     pub user: Option<String>,
+    /// The instance's sandbox, in which scripts run instead.
+    pub sandbox: Option<Sandbox>,
 }

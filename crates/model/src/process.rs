@@ -2,6 +2,7 @@
 
 use crate::Time;
 use crate::link::Connectivity;
+use crate::sandbox::Sandbox;
 use crate::secret::SecretVariable;
 use crate::spec::{Limits, Logs};
 use serde::{Deserialize, Serialize};
@@ -21,6 +22,9 @@ pub struct Process {
     pub secrets: BTreeMap<String, SecretVariable>,
     /// User to run as; `None` is Regrow's own.
     pub user: Option<String>,
+    /// Its sandbox, whose user replaces `user`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sandbox: Option<Box<Sandbox>>,
     /// As that user it may still listen on ports below 1024.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub binds_low_ports: bool,

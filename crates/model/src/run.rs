@@ -1,6 +1,7 @@
 //! Runs: one execution of a job each, as the queue keeps them.
 
 use crate::duration::Span;
+use crate::sandbox::Sandbox;
 use crate::spec::survey::Answers;
 use crate::spec::{Checkout, Down, OnLoss, Retry, Secret, When};
 use crate::{Name, Time};
@@ -81,6 +82,10 @@ pub struct Order {
     pub task: Task,
     /// The folder that relative paths start from, absolute.
     pub root: String,
+    /// The sandbox of its `exec` commands.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(skip)]
+    pub sandbox: Option<Box<Sandbox>>,
     /// Secrets that the worker reads when it starts.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub secrets: BTreeMap<String, Secret>,

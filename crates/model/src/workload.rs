@@ -5,6 +5,7 @@ use crate::container::{Container, RunningContainer};
 use crate::image::ImageName;
 use crate::link::Connectivity;
 use crate::process::{Process, ProcessId};
+use crate::sandbox::Sandbox;
 use crate::secret::SecretVariable;
 use crate::{Digest, desired, spec};
 use schemars::JsonSchema;
@@ -64,6 +65,14 @@ impl Workload {
         match self {
             Workload::Process(process) => &process.secrets,
             Workload::Docker(container) => &container.secrets,
+        }
+    }
+
+    /// Its sandbox, if its app asks for one.
+    pub fn sandbox(&self) -> Option<&Sandbox> {
+        match self {
+            Workload::Process(process) => process.sandbox.as_deref(),
+            Workload::Docker(container) => container.sandbox.as_deref(),
         }
     }
 
@@ -152,6 +161,8 @@ impl desired::Group {
             service,
             logs,
             once,
+            app_sandbox,
+            sandbox: _,
             // These are its `container_settings`.
             shm_size: _,
             tmpfs: _,
@@ -194,6 +205,7 @@ impl desired::Group {
             )),
         };
         let version = if *once { Digest::of_json(&(version, once)) } else { version };
+        let version = app_sandbox.as_ref().map_or(version, |app| Digest::of_json(&(version, &app.name)));
         let settings = self.spec.container_settings();
         let version = if settings.is_default() { version } else { Digest::of_json(&(version, settings)) };
         if self.secrets.is_empty() { version } else { Digest::of_json(&(version, &self.secrets)) }
@@ -229,6 +241,8 @@ impl desired::Group {
             service: kept.service,
             logs: kept.logs,
             once: kept.once,
+            sandbox: kept.sandbox,
+            app_sandbox: kept.app_sandbox,
             shm_size: kept.shm_size,
             tmpfs: kept.tmpfs,
             read_only: kept.read_only,

@@ -88,7 +88,11 @@ pub async fn run(exec: Exec<'_>) -> Result<Ran, WorldError> {
 
 /// The same as another user, with its primary group alone.
 pub(crate) async fn run_as(exec: Exec<'_>, user: Option<&str>) -> Result<Ran, WorldError> {
-    let shown = shown(exec.command);
+    run_shown_as(exec, user, &shown(exec.command)).await
+}
+
+/// The same for a launcher. `shown`: the command that it becomes, for messages.
+pub(crate) async fn run_shown_as(exec: Exec<'_>, user: Option<&str>, shown: &str) -> Result<Ran, WorldError> {
     let mut command = build(&exec)?;
     if let Some(user) = user.map(str::to_owned) {
         let user = crate::blocking(move || crate::owner::user(&user)).await??;

@@ -43,6 +43,7 @@ mod proc;
 pub mod program;
 pub mod provider;
 pub mod release;
+pub mod sandbox;
 pub mod secrets;
 mod shim;
 pub mod signal;
@@ -50,6 +51,7 @@ mod signal_handler;
 pub mod supervisor;
 mod tidy;
 mod usage;
+mod walk;
 mod world;
 
 pub use checks::protocol::look as look_protocol;
@@ -63,7 +65,7 @@ pub use proc::load;
 pub use provider::ShimCommand;
 pub use provider::docker::{Containers, LocalImage, Login, SavedImage};
 pub use secrets::SecretReader;
-pub use shim::shim_main;
+pub use shim::{SandboxLauncher, shim_main};
 pub use supervisor::{end_marked, supervisor_main};
 pub use world::LocalNode;
 

@@ -3,6 +3,7 @@
 use crate::error::error;
 use nix::unistd::{Gid, Group, Uid, User};
 use regrow_model::observed::{WorldError, WorldErrorKind};
+use regrow_model::process::Process;
 
 /// A user by name or number.
 pub fn user(name: &str) -> Result<User, WorldError> {
@@ -14,6 +15,15 @@ pub fn user(name: &str) -> Result<User, WorldError> {
         Ok(Some(user)) => Ok(user),
         Ok(None) => Err(error(WorldErrorKind::NotFound, format!("there is no user `{name}` on this machine"))),
         Err(source) => Err(error(WorldErrorKind::Other, format!("cannot look up user `{name}`: {source}"))),
+    }
+}
+
+/// The id of the user that a process runs as; `None`: the agent's.
+pub(crate) fn of_process(process: &Process) -> Result<Option<u32>, WorldError> {
+    match (&process.sandbox, &process.user) {
+        (Some(sandbox), _) => Ok(Some(sandbox.user_id())),
+        (None, Some(name)) => Ok(Some(user(name)?.uid.as_raw())),
+        (None, None) => Ok(None),
     }
 }
 

@@ -89,6 +89,11 @@ pub(crate) async fn check_exec(
         }
         ran => ran,
     };
+    verdict(ran)
+}
+
+/// Whether a command has passed, and what it said.
+pub(crate) fn verdict(ran: Result<exec::Ran, WorldError>) -> (bool, String) {
     match ran {
         Ok(ran) if ran.status.success() => (true, ran.output),
         Ok(ran) => (false, ran.says()),

@@ -68,11 +68,11 @@ impl LocalNode {
             let text = format!("another agent has the data folder {}: stop it, or give another folder", data.display());
             return Err(error(WorldErrorKind::Refused, text));
         }
-        let providers = Providers::new(data.clone(), shim, secrets.clone(), seen.clone());
+        let providers = Providers::new(data.clone(), shim.clone(), secrets.clone(), seen.clone());
         let inner = Inner {
             files: Files::open(&data, secrets.clone()),
             data,
-            checks: Checks::new(seen, providers.containers.clone(), secrets),
+            checks: Checks::new(seen, providers.containers.clone(), secrets, shim),
             providers,
             _lock: lock,
         };

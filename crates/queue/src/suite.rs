@@ -92,6 +92,7 @@ impl Trial {
             answers: Default::default(),
             task: Task::Steps(Vec::new()),
             root: "/".into(),
+            sandbox: None,
             secrets: BTreeMap::new(),
             environment: BTreeMap::new(),
             priority: 5,

@@ -9,7 +9,7 @@ use regrow_model::{Kind, Name, Ref};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The keys of a group that the release command takes over.
-const INHERITED: [&str; 21] = [
+const INHERITED: [&str; 22] = [
     "provider",
     "image",
     "registry",
@@ -17,6 +17,7 @@ const INHERITED: [&str; 21] = [
     "directory",
     "environment",
     "user",
+    "sandbox",
     "limits",
     "init",
     "networks",
@@ -38,7 +39,10 @@ pub(super) fn expand(root: &mut Node, wrong: &mut Wrongs) {
     if let Some(app) = app.clone().filter(|_| root.member("cluster").is_none()) {
         members(root).into_iter().for_each(|sections| sections.push(member("cluster", app.clone())));
     }
-    for key in ["release", "build", "external"].into_iter().filter_map(|key| root.member(key)).filter(|_| app.is_none())
+    for key in ["release", "build", "external", "sandbox"]
+        .into_iter()
+        .filter_map(|key| root.member(key))
+        .filter(|_| app.is_none())
     {
         let message = format!("`{}` is for the spec of an app", key.key);
         wrong.push(Wrong::new(key.key_place, message).path(&key.key).help("add the app's name: `app: shop`"));

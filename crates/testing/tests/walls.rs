@@ -51,7 +51,7 @@ const BANNED: [(&str, &str); 15] = [
 
 /// Sources with a `read_to_string`: of files that the kernel or Regrow itself writes, and of what programs say. What people
 /// save is read through `text`, which knows byte-order marks and other encodings.
-const READS_OWN_FILES: [&str; 17] = [
+const READS_OWN_FILES: [&str; 19] = [
     "crates/agent/src/folder.rs",
     "crates/agent/src/hangup.rs",
     "crates/agent/src/requests.rs",
@@ -63,6 +63,8 @@ const READS_OWN_FILES: [&str; 17] = [
     "crates/node/src/proc.rs",
     "crates/node/src/provider/docker/stop.rs",
     "crates/node/src/provider/process/record.rs",
+    "crates/node/src/sandbox/share.rs",
+    "crates/node/src/shim/cgroup.rs",
     "crates/regrow/src/cli/redis/launch.rs",
     "crates/store/src/disk/real.rs",
     "features/app/src/client/edit_watcher.rs",

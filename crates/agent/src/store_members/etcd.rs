@@ -133,6 +133,7 @@ pub(super) fn process(data: &Path, quota: Quota, ordered: &MemberOrder) -> Resul
         logs: LogKeep { bytes: 10 << 20, files: 3 },
         data: Vec::new(),
         connectivity: Default::default(),
+        sandbox: None,
         binds_low_ports: false,
         secrets: Default::default(),
     })

@@ -78,7 +78,10 @@ fn walk(path: &mut Vec<String>, old: &Value, new: &Value, fields: &mut Vec<Strin
         {
             return a.iter().zip(b).for_each(|(a, b)| walk(path, a, b, fields));
         }
-        if old != new {
+        // The spec has only `sandbox: true` for it.
+        if old != new && *path == ["app_sandbox"] {
+            fields.push(format!("sandbox: {} → {}", !old.is_null(), !new.is_null()));
+        } else if old != new {
             let name = path.join(".");
             // Values of an environment are often secrets, and what is told here is read aloud: logs, chats, reviews.
             let secret = path.iter().any(|field| field == "environment")

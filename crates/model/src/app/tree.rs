@@ -34,6 +34,9 @@ pub struct Tree {
     pub shared_folders: BTreeSet<String>,
     /// Processes of other users than the agent's run in it.
     pub has_other_users: bool,
+    /// The id of the user and the group of its files, so that a sandbox may change its copies of them. `None`: the agent's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub owner: Option<u32>,
 }
 
 /// One file of a [`Tree`].

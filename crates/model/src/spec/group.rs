@@ -73,9 +73,17 @@ pub struct Group {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub environment: BTreeMap<String, EnvironmentValue>,
     /// User to run as, by name; Regrow itself must run as root for it. Default: Regrow's own user. With `provider: docker`, a
-    /// user inside the container, also as `1000:1000`; default: the image's own.
+    /// user inside the container, also as `1000:1000`; default: the image's own. In a sandbox, it names a further user of the
+    /// app, which the nodes need not have.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub user: Option<String>,
+    /// In an app, whether its instances, checks and shells run in the app's sandbox. Default: the app's `sandbox`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sandbox: Option<bool>,
+    /// Takes the place of `sandbox` in a release.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(skip)]
+    pub app_sandbox: Option<Box<crate::sandbox::AppSandbox>>,
     /// Resource limits of each process.
     #[serde(default)]
     pub limits: Limits,

@@ -33,6 +33,13 @@ pub struct Job {
     /// The group whose files or image, environment, secrets and user its `exec` commands get, as in `regrow shell`.
     #[serde(default, rename = "in", skip_serializing_if = "Option::is_none")]
     pub group: Option<Name>,
+    /// In an app, whether its `exec` commands run in the app's sandbox. Default: the app's `sandbox`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sandbox: Option<bool>,
+    /// Takes the place of `sandbox` in a release.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(skip)]
+    pub app_sandbox: Option<Box<crate::sandbox::AppSandbox>>,
     /// A command on the worker.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     exec: Option<Exec>,

@@ -107,6 +107,9 @@ pub struct Spec {
     /// In edition 2, the services, groups, volumes and networks outside this app that it uses, by their full names.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub external: Vec<String>,
+    /// The app's processes run as a user of its own, and see neither the agent's files nor those of other apps. Default false.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sandbox: Option<bool>,
     /// A command that `regrow deploy` runs in a copy of the app's folder, after it has installed the dependencies.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub build: Vec<String>,

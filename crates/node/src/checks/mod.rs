@@ -8,9 +8,11 @@ mod clock;
 pub(crate) mod protocol;
 pub(crate) mod registered;
 pub(crate) mod request;
+mod sandboxed;
 mod start;
 
 use crate::probe;
+use crate::provider::ShimCommand;
 use crate::provider::docker::Containers;
 use crate::release::Release;
 use crate::secrets::SecretReader;
@@ -18,6 +20,7 @@ use clock::Clock;
 use regrow_http::Target;
 use regrow_model::app::StartChecks;
 use regrow_model::plan::CheckTarget;
+use regrow_model::sandbox::Sandbox;
 use regrow_model::secret::SecretVersion;
 use regrow_model::spec::protocol::Protocol;
 use regrow_model::spec::{Check, CheckKind};
@@ -67,6 +70,7 @@ struct What {
     port: u16,
     directory: String,
     user: Option<String>,
+    sandbox: Option<Sandbox>,
     secrets: Vec<SecretVersion>,
     paths: Vec<String>,
     start_checks: Option<StartChecks>,
@@ -92,6 +96,7 @@ struct Shared {
     seen: mpsc::Sender<Observation>,
     containers: Arc<Containers>,
     secrets: SecretReader,
+    shim: ShimCommand,
     room: Limits,
 }
 
@@ -122,8 +127,13 @@ impl Limits {
 }
 
 impl Checks {
-    pub(crate) fn new(seen: mpsc::Sender<Observation>, containers: Arc<Containers>, secrets: SecretReader) -> Checks {
-        let shared = Arc::new(Shared { seen, containers, secrets, room: Limits::new() });
+    pub(crate) fn new(
+        seen: mpsc::Sender<Observation>,
+        containers: Arc<Containers>,
+        secrets: SecretReader,
+        shim: ShimCommand,
+    ) -> Checks {
+        let shared = Arc::new(Shared { seen, containers, secrets, shim, room: Limits::new() });
         Checks { shared, clock: Arc::default(), running: Mutex::default() }
     }
 
@@ -140,6 +150,7 @@ impl Checks {
                     port: target.port,
                     directory: target.directory.clone(),
                     user: check.user.clone().or_else(|| target.user.clone()),
+                    sandbox: target.sandbox.clone(),
                     secrets: target.secrets.clone(),
                     paths: target.paths.clone(),
                     start_checks: target.start_checks.clone(),
@@ -223,7 +234,7 @@ async fn run(id: Id, what: What, starting_pid: Option<u32>, pace: Arc<Pace>, sha
     let mut listeners = start::ListenerSearch::new();
     loop {
         let is_script = matches!(look, Probe::Script { .. } | Probe::Exec(_));
-        let result = shared.room.run(is_script, look.once(&what, &shared.containers, &instance, incarnation)).await;
+        let result = shared.room.run(is_script, look.once(&what, &shared, &instance, incarnation)).await;
         if let Some((passing, mut output)) = result {
             if let Some(pid) = starting_pid
                 && !passing
@@ -298,7 +309,7 @@ impl Probe {
     async fn once(
         &self,
         what: &What,
-        containers: &Containers,
+        Shared { containers, shim, .. }: &Shared,
         instance: &InstanceId,
         incarnation: u64,
     ) -> Option<(bool, String)> {
@@ -319,6 +330,9 @@ impl Probe {
                     (result, _) => result,
                 },
             },
+            Probe::Script { command, environment } if let Some(sandbox) = &what.sandbox => {
+                sandboxed::run(shim, sandbox, command, &what.directory, environment, timeout).await
+            }
             Probe::Script { command, environment } => {
                 match probe::check_exec(command, &what.directory, environment, what.user.as_deref(), timeout).await {
                     (false, said) if let Some(user) = what.inherited_user() => {

@@ -1,7 +1,8 @@
 //! Reads the facts about a location. Blocks, and changes nothing.
 
-use super::{BackingFiles, marker, walk};
+use super::{BackingFiles, marker};
 use crate::error::io_error;
+use crate::walk;
 use regrow_control::features::data::verdict::{Content, FoundData, Marking};
 use regrow_model::Time;
 use regrow_model::data::{DataLocation, ExpectedData, FileSystem};

@@ -4,7 +4,6 @@ mod create;
 mod inspect;
 mod marker;
 mod ownership;
-mod walk;
 
 use crate::blocking;
 use crate::clock::now;
@@ -147,7 +146,11 @@ impl LocalData<'_> {
         let instance = check.instance.clone();
         let location = location.clone();
         let expected = expected.clone();
+        let is_sandboxed = check.workload.sandbox().is_some() && check.workload.image().is_none();
         blocking(move || {
+            if is_sandboxed && let BackingFiles::Path(path) = &storage {
+                crate::sandbox::trusted_path(path)?;
+            }
             let is_first_start = !slot.path().exists();
             let found = FoundData { is_first_start, ..inspect::look(&storage, &location, &expected)? };
             let verdict = judge(location.kind, &expected, &found);

@@ -1,8 +1,8 @@
 //! Data follows the `user` of its group.
 
-use super::walk;
 use crate::error::{error, io_error};
 use crate::release::Release;
+use crate::walk;
 use regrow_control::features::data::verdict::Content;
 use regrow_model::Workload;
 use regrow_model::data::{DataKind, DataLocation, ExpectedData};
@@ -26,6 +26,9 @@ pub(super) struct Owner {
 impl Owner {
     pub(super) fn of(workload: &Workload) -> Result<Owner, WorldError> {
         match workload {
+            Workload::Process(process) if let Some(sandbox) = &process.sandbox => {
+                Ok(Owner { user: Uid::from_raw(sandbox.user_id()), group: Some(Gid::from_raw(sandbox.app_id())) })
+            }
             Workload::Process(process) => {
                 let Some(name) = &process.user else { return Ok(Owner { user: geteuid(), group: None }) };
                 let user = crate::owner::user(name)?;

@@ -65,8 +65,12 @@ fn add_file(
 ) -> Result<String, WorldError> {
     let (path, words): (_, Vec<&mut String>) = match workload {
         Workload::Process(process) => {
-            let user = process.user.as_deref().map(crate::owner::user).transpose()?.map(|user| user.uid.as_raw());
-            (write(&memory.create(folder, 0o711)?, name, value, 0o400, user)?, process.command.iter_mut().collect())
+            let user = crate::owner::of_process(process)?;
+            let folder = memory.create(folder, 0o711)?;
+            if let Some(sandbox) = &mut process.sandbox {
+                sandbox.paths.push(folder.display().to_string());
+            }
+            (write(&folder, name, value, 0o400, user)?, process.command.iter_mut().collect())
         }
         Workload::Docker(container) => {
             // Any user inside may read it. On the node, its folder keeps others out.

@@ -12,7 +12,7 @@ use crate::provider::process::record::{Ended, Folder, Launch, Order, ShimRespons
 use crate::secrets::Mask;
 use regrow_model::limits;
 use regrow_model::observed::{WorldError, WorldErrorKind};
-use regrow_model::process::{Exit, Process, ProcessId};
+use regrow_model::process::{Exit, ExitReason, Process, ProcessId};
 use regrow_text::Secret;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::fs::{FlockOperation, OFlags};
@@ -64,7 +64,11 @@ pub(super) fn hold() -> ExitCode {
     drop(order);
     match begun {
         Ok(holder) => {
+            let has_sandbox = holder.state.has_sandbox;
             holder.stay();
+            if has_sandbox {
+                cgroup::remove_idle_apps();
+            }
             ExitCode::SUCCESS
         }
         Err(_) => ExitCode::FAILURE,
@@ -104,7 +108,7 @@ struct Holder {
     read: Vec<u8>,
     lines: Vec<u8>,
     /// Removed when the instance has ended.
-    _group: Option<Group>,
+    group: Option<Group>,
     _lock: File,
 }
 
@@ -133,6 +137,7 @@ impl Holder {
             incarnation: order.incarnation,
             process,
             shim: own,
+            has_sandbox: order.process.sandbox.is_some(),
             boot: crate::proc::boot().unwrap_or_default().to_owned(),
         };
         let path = folder.state_file();
@@ -156,7 +161,7 @@ impl Holder {
             read: vec![0; READ_BYTES],
             lines: Vec::new(),
             folder,
-            _group: group,
+            group,
             _lock: lock,
         };
         holder.note(&format!("{} incarnation {} started as pid {}", order.instance, order.incarnation, process.pid));
@@ -182,13 +187,12 @@ impl Holder {
         // Its last words go with the note of its end; the rest of its output can wait for that.
         self.drain(STDERR);
         let status = status.or_else(|| reap(Some(self.state.process)).leader);
-        let exit = Exit {
-            code: status.and_then(WaitStatus::exit_status),
-            signal: status.and_then(WaitStatus::terminating_signal),
-            at,
-            reason: None,
-            tail: self.tail.text(),
-        };
+        let code = status.and_then(WaitStatus::exit_status);
+        let signal = status.and_then(WaitStatus::terminating_signal);
+        let was_killed = signal == Some(Signal::KILL.as_raw()) || code == Some(crate::supervisor::KILLED.into());
+        let lacked_memory = was_killed && self.group.as_ref().is_some_and(Group::ran_out_of_memory);
+        let reason = lacked_memory.then_some(ExitReason::OutOfMemory);
+        let exit = Exit { code, signal, at, reason, tail: self.tail.text() };
         let ended = Ended { incarnation: self.state.incarnation, exit };
         if let Err(source) = self.exit_file.write(&ended) {
             self.note(&format!("cannot note its end: {source}"));
@@ -367,7 +371,7 @@ fn start(order: &Order, own: ProcessId) -> Result<(ProcessId, OwnedFd, [PipeRead
     drop(command);
 
     // It waits for its order meanwhile.
-    let limited = cgroup::limit(&format!("{}-{}", order.instance, own.pid), child.id(), &order.process.limits);
+    let limited = cgroup::limit(&format!("{}-{}", order.instance, own.pid), child.id(), &order.process);
     let process = Process { limits: limited.rest.clone(), ..order.process.clone() };
     let launch = Launch { instance: order.instance.clone(), shim: own.pid, process };
     let mut refusal = Vec::new();

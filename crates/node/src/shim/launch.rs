@@ -2,8 +2,9 @@
 
 use crate::error::{error, io_error, kind_of};
 use crate::provider::process::record::Launch;
+use crate::sandbox;
 use nix::sys::signal::{SigHandler, SigSet};
-use nix::unistd::User;
+use nix::unistd::{Gid, Uid, User};
 use regrow_model::observed::{WorldError, WorldErrorKind};
 use regrow_model::process::Process;
 use regrow_model::spec::Limits;
@@ -30,29 +31,21 @@ pub(super) fn launch() -> ExitCode {
         // The holder died while it wrote, and nobody is left to be told.
         _ => return ExitCode::FAILURE,
     };
-    let refusal = become_program(&launch.process, launch.shim, Stdio::null());
+    let refusal = become_program(&launch.process, Some(launch.shim), Stdio::null());
     let refusal = error(refusal.kind, format!("cannot start {}: {refusal}", launch.instance));
     let _ = serde_json::to_vec(&refusal).map(|answer| holder.write_all(&answer));
     ExitCode::FAILURE
 }
 
-/// Returns only when it failed. `shim`: the process id of its parent.
-pub(super) fn become_program(process: &Process, shim: u32, input: Stdio) -> WorldError {
+/// Returns only when it failed. `shim`: the process id of its parent, if it is to end with that.
+pub(super) fn become_program(process: &Process, shim: Option<u32>, input: Stdio) -> WorldError {
     let Some((program, arguments)) = process.command.split_first() else {
         return error(WorldErrorKind::NotFound, "its command is empty");
     };
-    if let Err(refused) = set_limits(&process.limits) {
-        return refused;
-    }
     let mut command = Command::new(program);
     command.args(arguments).stdin(input);
-    if let Some(user) = &process.user {
-        match become_user(user, process.binds_low_ports) {
-            Ok(user) => {
-                command.envs(crate::exec::user_environment(&user));
-            }
-            Err(refused) => return refused,
-        }
+    if let Err(refused) = restrict(process, &mut command) {
+        return refused;
     }
     command.envs(&process.environment);
     if let Err(source) = std::env::set_current_dir(&process.directory) {
@@ -60,16 +53,18 @@ pub(super) fn become_program(process: &Process, shim: u32, input: Stdio) -> Worl
     }
     default_signals();
     // Behind the change of user, which clears it.
-    if let Err(source) = rustix::process::set_parent_process_death_signal(Some(Signal::KILL)) {
-        return error(WorldErrorKind::Other, format!("cannot tie it to its shim: {source}"));
-    }
-    if rustix::process::getppid().map(|parent| parent.as_raw_pid().unsigned_abs()) != Some(shim) {
-        return error(WorldErrorKind::Other, "its shim is gone");
+    if let Some(Err(refused)) = shim.map(end_with) {
+        return refused;
     }
     let source = command.exec();
     let why = match source.kind() {
         io::ErrorKind::NotFound if program.contains('/') && Path::new(program).exists() => {
             format!("cannot run {program}: the interpreter that its first line names does not exist")
+        }
+        io::ErrorKind::NotFound if process.sandbox.is_some() => {
+            format!(
+                "there is no program `{program}` in its sandbox: install it below /usr or /opt, or ship it with the app"
+            )
         }
         io::ErrorKind::NotFound if program.contains('/') => {
             format!("there is no program {program}: install it or correct `command`")
@@ -83,6 +78,35 @@ pub(super) fn become_program(process: &Process, shim: u32, input: Stdio) -> Worl
         _ => format!("cannot run {program}: {}", reason(&source)),
     };
     error(kind_of(&source), why)
+}
+
+/// Takes on the limits, the sandbox and the user of a process, and gives its command the user's variables.
+fn restrict(process: &Process, command: &mut Command) -> Result<(), WorldError> {
+    let Some(sandbox) = &process.sandbox else {
+        set_limits(&process.limits)?;
+        if let Some(name) = &process.user {
+            let user = become_user(name, process.binds_low_ports)?;
+            command.envs(crate::exec::user_environment(&user));
+        }
+        return Ok(());
+    };
+    sandbox::enter(sandbox)?;
+    set_limits(&sandbox::share::with_defaults(&process.limits))?;
+    command.envs(sandbox::user_environment(sandbox));
+    let change = || {
+        nix::unistd::setgroups(&[])?;
+        set_ids(sandbox.user_id().into(), sandbox.app_id().into(), process.binds_low_ports)
+    };
+    change().map_err(|source| io_error(format!("cannot become user {}", sandbox.user_id()), &source))
+}
+
+fn end_with(shim: u32) -> Result<(), WorldError> {
+    rustix::process::set_parent_process_death_signal(Some(Signal::KILL))
+        .map_err(|source| error(WorldErrorKind::Other, format!("cannot tie it to its shim: {source}")))?;
+    if rustix::process::getppid().map(|parent| parent.as_raw_pid().unsigned_abs()) != Some(shim) {
+        return Err(error(WorldErrorKind::Other, "its shim is gone"));
+    }
+    Ok(())
 }
 
 /// Undoes what the agent inherited: a shell that starts it in the background, or `nohup`, has it ignore signals, and
@@ -119,10 +143,7 @@ fn become_user(name: &str, binds_low_ports: bool) -> Result<User, WorldError> {
     let change = || -> io::Result<()> {
         let c_name = CString::new(user.name.as_bytes()).map_err(|_| nix::errno::Errno::EINVAL)?;
         nix::unistd::initgroups(&c_name, user.gid)?;
-        nix::unistd::setgid(user.gid)?;
-        thread::set_keep_capabilities(binds_low_ports)?;
-        nix::unistd::setuid(user.uid)?;
-        if binds_low_ports { keep_only(CapabilitySet::NET_BIND_SERVICE) } else { Ok(()) }
+        set_ids(user.uid, user.gid, binds_low_ports)
     };
     if nix::unistd::geteuid() != user.uid || nix::unistd::getegid() != user.gid {
         change().map_err(|source| {
@@ -131,6 +152,13 @@ fn become_user(name: &str, binds_low_ports: bool) -> Result<User, WorldError> {
         })?;
     }
     Ok(user)
+}
+
+fn set_ids(user: Uid, group: Gid, binds_low_ports: bool) -> io::Result<()> {
+    nix::unistd::setgid(group)?;
+    thread::set_keep_capabilities(binds_low_ports)?;
+    nix::unistd::setuid(user)?;
+    if binds_low_ports { keep_only(CapabilitySet::NET_BIND_SERVICE) } else { Ok(()) }
 }
 
 /// Drops all of root's capabilities but one, which the program inherits. Source: capabilities(7), "Ambient".

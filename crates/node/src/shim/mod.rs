@@ -11,6 +11,7 @@
 //! the shim ends; nothing that the instance left behind outlives the shim. Design: `docs/design/0004-shim.md`.
 
 mod cgroup;
+pub(crate) mod command;
 mod hold;
 mod keep;
 mod launch;
@@ -18,6 +19,7 @@ pub(crate) mod line;
 pub(crate) mod one_off;
 mod read_rate;
 
+pub use command::SandboxLauncher;
 pub(crate) use hold::note;
 pub(crate) use keep::Keep;
 pub(crate) use launch::default_signals;
@@ -38,6 +40,7 @@ pub fn shim_main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     match args.next().as_ref().and_then(|role| role.to_str()) {
         Some(HOLD) => hold::hold(),
         Some(LAUNCH) => launch::launch(),
+        Some(command::LAUNCH) => command::launch(),
         Some(one_off::HOLD) => one_off::hold(args.next()),
         Some(one_off::LAUNCH) => one_off::launch(args.next()),
         Some(crate::fence::WATCHDOG) => {

@@ -1,19 +1,19 @@
-//! The two roles of the shim for a one-off command. Its standard streams are the command's, so its order is in its environment.
+//! The two roles of the shim for a one-off command.
 //!
 //! The holder passes signals on, and kills all that is left when the command or the agent ends.
 
-use super::launch::become_program;
+use super::command::{become_command, refuse, take_order};
+use crate::supervisor::KILLED;
 use crate::supervisor::family::{Spare, end_all};
-use crate::supervisor::{KILLED, NOT_RUN};
 use nix::sys::signal::{SigSet, Signal, killpg};
 use nix::sys::signalfd::{SfdFlags, SignalFd};
 use regrow_model::process::Process;
 use rustix::event::{PollFd, PollFlags, poll};
 use rustix::process::{self, PidfdFlags};
 use std::ffi::OsString;
-use std::io::{self, IsTerminal, Write};
+use std::io::{self, IsTerminal};
 use std::os::unix::process::ExitStatusExt;
-use std::process::{Command, ExitCode, Stdio};
+use std::process::{Command, ExitCode};
 
 /// First argument of the holder; the second is the agent's process id.
 pub(crate) const HOLD: &str = "hold-one-off";
@@ -24,19 +24,6 @@ pub(super) const LAUNCH: &str = "launch-one-off";
 /// Tells the holder to kill everything.
 pub(crate) const KILL_ALL: Signal = Signal::SIGUSR1;
 
-/// The process as JSON, without its variables.
-const ORDER: &str = "REGROW_ONE_OFF";
-
-/// Before the name of each of them. Under its own name, `LD_PRELOAD` would act on the shim, which is root.
-const VARIABLE: &str = "REGROW_ONE_OFF_";
-
-/// The order for a holder.
-pub(crate) fn variables(process: &Process) -> impl Iterator<Item = (String, String)> {
-    let order = Process { environment: Default::default(), ..process.clone() };
-    let order = (ORDER.to_owned(), serde_json::to_string(&order).expect("model types always serialise"));
-    process.environment.iter().map(|(name, value)| (format!("{VARIABLE}{name}"), value.clone())).chain([order])
-}
-
 pub(super) fn hold(agent: Option<OsString>) -> ExitCode {
     let ended = pid(agent).and_then(watch);
     end_all(Spare::Nothing);
@@ -45,7 +32,7 @@ pub(super) fn hold(agent: Option<OsString>) -> ExitCode {
 
 pub(super) fn launch(holder: Option<OsString>) -> ExitCode {
     match pid(holder).and_then(|holder| Ok((holder, prepare()?))) {
-        Ok((holder, process)) => refuse(become_program(&process, holder, Stdio::inherit())),
+        Ok((holder, process)) => become_command(&process, Some(holder)),
         Err(error) => refuse(error),
     }
 }
@@ -90,20 +77,14 @@ fn watch(agent: u32) -> io::Result<u8> {
 }
 
 /// Reads the order, and gives the standard streams to its user.
-#[expect(unsafe_code, reason = "removing a variable is unsafe while other threads read the environment")]
 fn prepare() -> io::Result<Process> {
-    let mut order: Process = serde_json::from_str(&std::env::var(ORDER).map_err(io::Error::other)?)?;
-    for (name, value) in std::env::vars().filter(|(name, _)| name.starts_with(ORDER)) {
-        order.environment.extend(name.strip_prefix(VARIABLE).map(|name| (name.to_owned(), value)));
-        // SAFETY: this process has one thread.
-        unsafe { std::env::remove_var(name) };
-    }
+    let order = take_order()?;
     process::setsid()?;
     if io::stdin().is_terminal() {
         process::ioctl_tiocsctty(io::stdin())?;
     }
     // Programs open them again by name, as /dev/stderr. An unknown user is reported later.
-    let user = order.user.as_deref().and_then(|user| crate::owner::user(user).ok()).map(|user| user.uid.as_raw());
+    let user = crate::owner::of_process(&order).unwrap_or_default();
     for stream in [rustix::stdio::stdin(), rustix::stdio::stdout(), rustix::stdio::stderr()] {
         let _ = std::os::unix::fs::fchown(stream, user, None);
     }
@@ -112,9 +93,4 @@ fn prepare() -> io::Result<Process> {
 
 fn pid(word: Option<OsString>) -> io::Result<u32> {
     word.and_then(|word| word.to_str()?.parse().ok()).ok_or_else(|| io::ErrorKind::InvalidInput.into())
-}
-
-fn refuse(why: impl std::fmt::Display) -> ExitCode {
-    let _ = writeln!(io::stderr(), "regrow: cannot start the command: {why}");
-    ExitCode::from(NOT_RUN)
 }

@@ -189,6 +189,7 @@ pub(crate) fn process(command: &[&str]) -> Process {
         limits: Limits::default(),
         logs: LogKeep { bytes: 1 << 20, files: 2 },
         data: Vec::new(),
+        sandbox: None,
         binds_low_ports: false,
         connectivity: Default::default(),
         secrets: Default::default(),

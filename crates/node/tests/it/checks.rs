@@ -38,6 +38,7 @@ fn target(instance: &str, port: u16, checks: Vec<Check>) -> CheckTarget {
     CheckTarget {
         start_checks: None,
         starting_pid: None,
+        sandbox: None,
         service: Name::new("web").unwrap(),
         instance: id(instance),
         incarnation: 1,

@@ -8,6 +8,12 @@ use regrow_model::spec::Spec;
 
 pub(super) fn check(spec: &Spec, root: &At<'_>, written: &Written<'_>, wrong: &mut Wrongs) {
     field::command(&root.get("build"), &spec.build, wrong);
+    if spec.app.is_none() {
+        let keys = written.groups.values().chain(written.jobs.values()).map(|at| at.get("sandbox"));
+        for key in keys.filter(|key| key.is_written()) {
+            wrong.key(&key, "`sandbox` is for the spec of an app", "add the app's name: `app: shop`");
+        }
+    }
     let release = spec.app.as_ref().map(|app| group_name(app.as_str()));
     for (name, group) in &spec.groups {
         let Some(at) = written.groups.get(name.as_str()) else { continue };

@@ -230,7 +230,7 @@ impl Blobs {
     }
 
     fn read_tree(&self, id: Digest) -> io::Result<PartialTree> {
-        let Some(Index { pages, shared_folders, has_other_users }) = self.read_index(id)? else {
+        let Some(Index { pages, shared_folders, has_other_users, owner }) = self.read_index(id)? else {
             return Ok(PartialTree { tree: Tree::default(), unread: vec![id] });
         };
         let mut entries = Vec::new();
@@ -246,7 +246,7 @@ impl Blobs {
             }
         }
         // They are sorted, so the map is built without a search for each.
-        let tree = Tree { entries: entries.into_iter().collect(), shared_folders, has_other_users };
+        let tree = Tree { entries: entries.into_iter().collect(), shared_folders, has_other_users, owner };
         Ok(PartialTree { tree, unread })
     }
 

@@ -8,6 +8,7 @@ use super::folder::{create_shared, stamp};
 use crate::decide::carry_over::{CarryOver, FileState, WrittenFiles, decide};
 use regrow_model::Digest;
 use regrow_node::release::Stamp;
+use regrow_node::sandbox::Layer;
 use regrow_sys::file::{if_exists, sync_folder_of};
 use regrow_text::shell::quoted;
 use rustix::fs::{CWD, FileType, RenameFlags, renameat_with};
@@ -34,6 +35,13 @@ pub enum CarryOverError {
         .0.display()
     )]
     ReplacedLink(PathBuf),
+    #[error(
+        "the new release would start without the files that the app has written in its sandbox; stop its group, so that no \
+         write stays behind, tie it to this node with `placement`, copy the folder, and deploy again\ncp -aT {} {}",
+        quoted(&from.to_string_lossy()),
+        quoted(&to.to_string_lossy())
+    )]
+    InSandbox { from: PathBuf, to: PathBuf },
     #[error("cannot move the app's files from {} to {}: {error}; copy them, and deploy again", from.display(), to.display())]
     Move { from: PathBuf, to: PathBuf, error: io::Error },
 }
@@ -43,6 +51,8 @@ struct WrittenPath<'a> {
     folder: &'a DeployFolder<'a>,
     tree: Digest,
     relative: &'a str,
+    /// The tree's checkout, or the files of its layer.
+    root: PathBuf,
     in_tree: PathBuf,
     in_shared: PathBuf,
     /// Another tree of the running release links to `in_shared` already.
@@ -67,9 +77,12 @@ pub(crate) fn carry_over(
         let in_shared = folder.shared(relative);
         let is_shared_in_use = running.iter().any(|tree| is_link_to(&folder.tree(*tree).join(relative), &in_shared));
         for &tree in running {
-            let in_tree = folder.tree(tree).join(relative);
-            let path = WrittenPath { folder, tree, relative, in_tree, in_shared: in_shared.clone(), is_shared_in_use };
-            path.carry_over()?;
+            let checkout = folder.tree(tree);
+            for root in [Layer::over(&checkout).files(), checkout] {
+                let in_tree = root.join(relative);
+                let in_shared = in_shared.clone();
+                WrittenPath { folder, tree, relative, root, in_tree, in_shared, is_shared_in_use }.carry_over()?;
+            }
         }
     }
     Ok(())
@@ -101,6 +114,10 @@ impl WrittenPath<'_> {
                 );
                 Ok(())
             }
+            // The folders below a mounted overlay must not change.
+            CarryOver::MoveFolder if self.root != self.folder.tree(self.tree) => {
+                Err(CarryOverError::InSandbox { from: self.in_tree.clone(), to: self.in_shared.clone() })
+            }
             CarryOver::MoveFolder => self.move_folder(&existing.folders).map_err(failed),
             CarryOver::AskForCopy => {
                 Err(CarryOverError::SingleFile { from: self.in_tree.clone(), to: self.in_shared.clone() })
@@ -110,15 +127,14 @@ impl WrittenPath<'_> {
     }
 
     fn has_written_files(&self) -> io::Result<bool> {
-        let root = self.folder.tree(self.tree);
         let Ok(real_path) = self.in_tree.canonicalize() else { return Ok(false) };
-        let is_linked = real_path != root.canonicalize()?.join(self.relative);
+        let is_linked = real_path != self.root.canonicalize()?.join(self.relative);
         if is_linked {
             return Ok(false);
         }
         let stamps = self.folder.stamps(self.tree).unwrap_or_default();
         let is_as_shipped = |file: &Path| {
-            let known = file.strip_prefix(&root).ok().and_then(|path| stamps.get(path.to_str()?));
+            let known = file.strip_prefix(&self.root).ok().and_then(|path| stamps.get(path.to_str()?));
             known.is_some_and(|known| stamp(file).ok() == Some(*known))
         };
         Ok(Listing::of(&self.in_tree)?.files.iter().any(|file| file.is_file() && !is_as_shipped(file)))

@@ -4,6 +4,7 @@
 //! releases/TREE/       the files of a commit; complete or not there
 //! releases/TREE.json   size and time of each file as it was written; its own time is the last use of the tree
 //! shared/              what services and templates write
+//! written/TREE/        what sandboxed processes write into that tree: a [`Layer`]
 //! saved/TIME-TREE/     files that somebody else has written into a tree
 //! ```
 //!
@@ -14,6 +15,7 @@ use super::{FileError, cannot};
 use regrow_model::app::{Tree, TreeEntry};
 use regrow_model::{Digest, desired};
 use regrow_node::release::{DECRYPTED_MODE, Stamp, Stamps};
+use regrow_node::sandbox::Layer;
 use regrow_node::{durable, owner};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, DirBuilder, File, Permissions};
@@ -122,6 +124,7 @@ impl DeployFolder<'_> {
         let edited = self.edited(id);
         let wanted =
             tree.entries.iter().filter(|(path, _)| edited.as_ref().is_none_or(|edited| edited.contains(*path)));
+        let base = base.filter(|(_, base)| base.owner == tree.owner);
         let base = base.and_then(|(id, tree)| Some(Base { folder: self.tree(id), stamps: self.stamps(id)?, tree }));
         let install = || {
             self.prepare(tree)?;
@@ -134,9 +137,14 @@ impl DeployFolder<'_> {
                 let linked = base.as_ref().and_then(|base| base.link(path, entry, &target));
                 stamps.insert(path.clone(), linked.map_or_else(|| write(&target, entry, fill), Ok)?);
             }
+            if let Some(owner) = tree.owner {
+                give_to(owner, &staging, wanted.clone())?;
+            }
             rustix::fs::syncfs(&self.folder)?;
             self.write_stamps(id, &stamps)?;
             if !folder.exists() {
+                // A layer that is still mounted lies on the lost folder.
+                self.reset_layer(id)?;
                 return fs::rename(&staging, &folder);
             }
             let saved = self.saved(id);
@@ -159,7 +167,7 @@ impl DeployFolder<'_> {
     /// Removes an interrupted checkout, and Regrow's own folders if they are empty.
     pub(crate) fn remove_empty_parts(&self) {
         let _ = fs::remove_dir_all(Path::new(&self.deploy.trees_folder()).join(".new"));
-        for part in ["releases", "saved", "shared"] {
+        for part in ["releases", "saved", "shared", Layer::FOLDER] {
             let _ = fs::remove_dir(Path::new(&self.deploy.folder).join(part));
         }
     }
@@ -172,7 +180,13 @@ impl DeployFolder<'_> {
         }
     }
 
+    /// Makes a tree look to sandboxes as it was shipped.
+    pub(crate) fn reset_layer(&self, id: Digest) -> io::Result<()> {
+        Layer::over(&self.tree(id)).remove(&self.saved(id).with_added_extension("sandbox"))
+    }
+
     fn remove(&self, id: Digest) -> io::Result<()> {
+        self.reset_layer(id)?;
         let saved = self.saved(id);
         if self.tree(id).exists() {
             rename(&self.tree(id), &saved)?;
@@ -263,6 +277,22 @@ fn write(path: &Path, entry: &TreeEntry, fill: Fill<'_>) -> io::Result<Stamp> {
     let uid = |user: &str| user.parse().ok().or_else(|| Some(owner::user(user).ok()?.uid.as_raw()));
     fchown(&file, owner.and_then(|owner| uid(owner.split(':').next()?)), None)?;
     stamp(path)
+}
+
+/// Changes the owner of new files, and of the folders above them. Decrypted files have their own owners.
+fn give_to<'a>(owner: u32, top: &Path, entries: impl Iterator<Item = (&'a String, &'a TreeEntry)>) -> io::Result<()> {
+    // Containers run without root, and the start of a process says what it lacks.
+    if !rustix::process::geteuid().is_root() {
+        return Ok(());
+    }
+    let mut paths = BTreeSet::new();
+    for (path, entry) in entries {
+        paths.extend(Path::new(path).ancestors().skip(1));
+        if matches!(entry, TreeEntry::File { .. }) {
+            paths.insert(Path::new(path));
+        }
+    }
+    paths.iter().try_for_each(|path| std::os::unix::fs::lchown(top.join(path), Some(owner), Some(owner)))
 }
 
 /// Saves an edited file, and puts the original in its place. It keeps its inode if it can: a container may have mounted it.

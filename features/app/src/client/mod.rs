@@ -10,6 +10,7 @@ pub(crate) mod folder_list;
 pub mod pipe;
 pub(crate) mod scan;
 pub(crate) mod sites;
+pub(crate) mod working_folders;
 
 pub use decrypt::decrypt;
 pub use error::{FileError, cannot};

@@ -72,6 +72,8 @@ pub enum SourceError {
     #[error("the copy would get `{0}`, which is no domain; name one in `copies` of the spec")]
     BadDomain(String),
     #[error(transparent)]
+    Sandbox(SandboxConflict),
+    #[error(transparent)]
     Name(#[from] regrow_spec::names::NamingError),
     #[error(transparent)]
     Edition(#[from] regrow_control::features::app::DeployError),
@@ -103,6 +105,28 @@ pub enum Overlap {
     Resource { object: Ref, resource: String },
     #[error("`{variable}` of group/{group} would lead to group/{server} of the app itself")]
     Address { variable: String, group: Name, server: Name },
+}
+
+/// Why an object cannot be in a sandbox.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages say what the variants and their fields are")]
+pub enum SandboxConflict {
+    #[error("nothing runs as root in a sandbox; remove `user`, or give the group `sandbox: false`")]
+    Root,
+    #[error("a sandbox does not have the folder {0}; use a relative `directory`, or give the group `sandbox: false`")]
+    Directory(String),
+    #[error("a sandbox cannot have the single file {0} of the node; name its folder in `data`")]
+    DataFile(String),
+    #[error("a check in a sandbox runs as the user of its group; remove the check's `user`")]
+    CheckUser,
+    #[error("`{0}` does not run in a sandbox; give the job `sandbox: false`")]
+    Step(&'static str),
+    #[error("a job with `in` has the sandbox of that group; remove the job's `sandbox`")]
+    JobInGroup,
+    #[error(
+        "the agent writes a template outside the sandbox; move it to the cluster's spec, or set `sandbox` in each group and job instead"
+    )]
+    Template,
 }
 
 impl SourceError {

@@ -3,6 +3,7 @@
 use super::error::SourceError;
 use super::watch::{self, WatchedPaths};
 use regrow_model::app::{CommitFile, CommitFiles, Encryption, Tree, TreeEntry, join};
+use regrow_model::sandbox::user_id;
 use regrow_model::secret::is_covered;
 use regrow_model::spec::{self, CheckKind, Provider, Spec};
 use regrow_model::{Definition, Digest, Kind, Name, Ref, desired};
@@ -142,16 +143,21 @@ pub(super) fn check_secrets(
 
 /// Gives a decrypted file to a `user`, if all groups that watch it run as that one and no other object has it as a secret.
 pub(super) fn set_owners(spec: &Spec, definitions: &BTreeMap<Ref, Definition>, paths: &WatchedPaths, tree: &mut Tree) {
-    let mut users: BTreeMap<String, BTreeSet<Option<&String>>> = BTreeMap::new();
+    let mut users: BTreeMap<String, BTreeSet<Option<String>>> = BTreeMap::new();
     for (name, group) in &spec.groups {
-        tree.has_other_users |= group.provider == Provider::Process && group.user.is_some();
+        tree.has_other_users |=
+            group.provider == Provider::Process && group.user.is_some() && group.app_sandbox.is_none();
         // A name in a container means nothing on the node.
         let is_numeric = |user: &&String| user.split(':').all(|id| id.parse::<u32>().is_ok());
-        let user = group.user.as_ref().filter(|user| group.provider == Provider::Process || is_numeric(user));
+        let user = match (group.provider, &group.app_sandbox) {
+            (Provider::Process, Some(app)) => Some(user_id(&app.name, group.user.as_deref()).to_string()),
+            (Provider::Process, None) => group.user.clone(),
+            (Provider::Docker, _) => group.user.as_ref().filter(is_numeric).cloned(),
+        };
         let watched = paths.get(&Ref::new(Kind::Group, name)).into_iter().flatten();
         for (path, entry) in watched.flat_map(|path| watch::entries(tree, path)) {
             if matches!(entry, TreeEntry::Encrypted { .. }) {
-                users.entry(path.clone()).or_default().insert(user);
+                users.entry(path.clone()).or_default().insert(user.clone());
             }
         }
     }
@@ -160,7 +166,7 @@ pub(super) fn set_owners(spec: &Spec, definitions: &BTreeMap<Ref, Definition>, p
     }
     for (path, mut users) in users.into_iter().filter(|(_, users)| users.len() == 1) {
         if let Some(TreeEntry::Encrypted { owner, .. }) = tree.entries.get_mut(&path) {
-            *owner = users.pop_first().flatten().cloned();
+            *owner = users.pop_first().flatten();
         }
     }
 }

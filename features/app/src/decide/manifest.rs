@@ -20,6 +20,9 @@ pub struct Index {
     pub shared_folders: BTreeSet<String>,
     /// See [`Tree::has_other_users`].
     pub has_other_users: bool,
+    /// See [`Tree::owner`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub owner: Option<u32>,
 }
 
 /// The index and the pages of a tree.
@@ -38,7 +41,12 @@ impl Manifest {
         let pages =
             entries.split_inclusive(|(path, _)| Digest::of([path.as_bytes()]).number().is_multiple_of(PAGE_ENTRIES));
         let pages = pages.map(|page| add(&mut blobs, &page.iter().copied().collect::<BTreeMap<_, _>>())).collect();
-        let index = Index { pages, shared_folders: tree.shared_folders.clone(), has_other_users: tree.has_other_users };
+        let index = Index {
+            pages,
+            shared_folders: tree.shared_folders.clone(),
+            has_other_users: tree.has_other_users,
+            owner: tree.owner,
+        };
         Manifest { id: add(&mut blobs, &index), blobs }
     }
 }

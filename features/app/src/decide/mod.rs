@@ -19,6 +19,7 @@ mod release_tests;
 pub(crate) mod retention;
 #[cfg(test)]
 mod rollout_tests;
+mod sandbox;
 #[cfg(test)]
 mod settings_tests;
 mod shared;
@@ -82,6 +83,7 @@ impl Build {
         let mut resolved = spec_files::take(&mut inputs, cache, &mut tree, read)?;
         let wanted = &inputs.wanted;
         built::connect(wanted.is_built(), &mut resolved, &tree, read)?;
+        sandbox::resolve(&inputs, &mut resolved.spec, &mut tree)?;
         shared::link(wanted, &mut resolved.spec, &mut tree)?;
         let definitions = resolved.definitions();
         files::check_secrets(&wanted.spec, &definitions, &tree)?;

@@ -68,6 +68,11 @@ impl Build {
         (self.object(deploy, object, definition), given)
     }
 
+    fn changes_sandbox(&self, deploy: Deploy<'_>) -> bool {
+        let had_one = deploy.current().groups().any(|(_, group)| group.app_sandbox.is_some());
+        had_one != self.resolved.spec.groups.values().any(|group| group.app_sandbox.is_some())
+    }
+
     fn object(&self, deploy: Deploy<'_>, object: &Ref, mut definition: Definition) -> ReleaseObject {
         let old = deploy.current().get(object);
         if let Definition::Group { spec, pinned, .. } = &mut definition {
@@ -83,6 +88,8 @@ impl Build {
         let same = old.filter(|old| version(deploy, &old.definition) == version(deploy, &definition));
         let unchanged = same.and_then(|old| old.files.as_ref()).filter(|old| old.watched == *watched);
         let unchanged = unchanged.filter(|old| !self.lost_trees.contains(&old.tree));
+        // The scripts of checks need files that the user of their instances owns.
+        let unchanged = unchanged.filter(|_| object.kind != Kind::Service || !self.changes_sandbox(deploy));
         let (tree, built) = unchanged.map_or((self.tree_id, deploy.wanted.spec.build), |old| (old.tree, old.built));
         let files = Some(UsedFiles { tree, built, watched: watched.clone() });
         ReleaseObject { definition: definition.moved_to(deploy.wanted.tree_folder(tree)), files }

@@ -99,10 +99,11 @@ fn add_variables(deploy: &spec::Deploy, spec: &mut Spec) -> Result<(), SourceErr
 
 /// The settings of the whole cluster stay out of git, so that no commit can disable logins, alerts or its own rollback.
 fn check_sections(cluster: Option<&Name>, source: Source, spec: &Spec) -> Result<(), SourceError> {
-    const DEPLOYED: [&str; 14] = [
+    const DEPLOYED: [&str; 15] = [
         "app",
         "edition",
         "external",
+        "sandbox",
         "build",
         "services",
         "groups",

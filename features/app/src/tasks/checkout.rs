@@ -5,12 +5,14 @@ use crate::client::FileError;
 use crate::client::carry_over::carry_over;
 use crate::client::pipe::blocking;
 use crate::client::scan::TreeScan;
+use crate::client::working_folders::WorkingFolders;
 use crate::client::{DeployFolder, decrypt};
 use crate::context::{Context, Task};
 use regrow_control::features::app::{Deploy, Request};
 use regrow_model::Digest;
 use regrow_model::app::{BuiltImage, Checkout, Tree, TreeEntry};
 use regrow_model::limits::TREE_BYTES_MAX;
+use regrow_node::sandbox::Layer;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 use std::path::PathBuf;
@@ -189,7 +191,15 @@ async fn take_written_files(deploy: Deploy<'_>, id: Digest) -> Result<(), FileEr
     if running.is_empty() || running.contains(&id) {
         return Ok(());
     }
-    in_folder(deploy, move |folder| Ok(carry_over(&folder, id, &running)?)).await
+    in_folder(deploy, move |folder| {
+        // A rollback gets the tree without the changes of its earlier use.
+        let tree = folder.tree(id);
+        if Layer::over(&tree).files().exists() && !WorkingFolders::read().is_in_use(&tree) {
+            folder.reset_layer(id)?;
+        }
+        Ok(carry_over(&folder, id, &running)?)
+    })
+    .await
 }
 
 async fn scan(context: &Context, deploy: Deploy<'_>, id: Digest, last: Option<TreeScan>) -> Option<TreeScan> {

@@ -13,7 +13,7 @@ use regrow_node::secrets::Mask;
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, Read};
-use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 /// Why a file is not kept that would show a secret to whoever may see the run.
@@ -37,10 +37,11 @@ impl Try<'_> {
             move || names(&root)
         });
         let (names, more) = listed.await.unwrap_or_default();
+        let owner = self.run.order.sandbox.as_ref().map(|sandbox| sandbox.user_id());
         for name in names {
             let (path, mask) = (root.join(&name), self.sink.mask());
             let has_secret = mask.is_in(name.as_bytes());
-            let bytes = regrow_node::blocking(move || read(&path, room, &mask)).await;
+            let bytes = regrow_node::blocking(move || read(&path, owner, room, &mask)).await;
             match bytes.unwrap_or_else(|error| Err(error.text)) {
                 Ok(_) if has_secret => self.not_kept(&format!("the artefact {name} is not kept: {SECRET}")).await,
                 Ok(bytes) => {
@@ -98,13 +99,18 @@ fn names(root: &Path) -> (BTreeSet<String>, bool) {
 }
 
 /// A regular file of so many bytes at most, without any of the secrets.
-fn read(path: &Path, room: u64, mask: &Mask) -> Result<Vec<u8>, String> {
+fn read(path: &Path, owner: Option<u32>, room: u64, mask: &Mask) -> Result<Vec<u8>, String> {
     let flags = (rustix::fs::OFlags::NOFOLLOW | rustix::fs::OFlags::NONBLOCK).bits();
     let said = |error: io::Error| regrow_sys::error::reason(&error);
     let open = || File::options().read(true).custom_flags(flags.cast_signed()).open(path);
     let file = open().map_err(said)?;
-    if !file.metadata().map_err(said)?.is_file() {
+    let metadata = file.metadata().map_err(said)?;
+    if !metadata.is_file() {
         return Err("it is no file".to_owned());
+    }
+    // Another process of a sandboxed app can have replaced a folder by a link since the listing.
+    if owner.is_some_and(|owner| owner != metadata.uid()) {
+        return Err("it belongs to another user".to_owned());
     }
     let mut bytes = Vec::new();
     file.take(room + 1).read_to_end(&mut bytes).map_err(said)?;

@@ -177,6 +177,7 @@ fn userspace(interface: &str) -> Process {
         environment: [("LOG_LEVEL".to_owned(), "error".to_owned())].into(),
         secrets: Default::default(),
         user: None,
+        sandbox: None,
         binds_low_ports: false,
         connectivity: Default::default(),
         limits: Limits::default(),

@@ -56,6 +56,7 @@ impl Deploy<'_> {
         self.check_callers(release)?;
         self.check_variables(release)?;
         self.check_volumes(release)?;
+        self.check_user_ids(release)?;
         self.check_secrets_of_copy(release)?;
         release.all().try_for_each(|(object, _)| self.check_name_is_free(object))
     }

@@ -74,6 +74,10 @@ pub enum DeployError {
         "the app {other} has the volume `{volume}` too, because the two apps' names begin alike; rename the volume"
     )]
     ForeignVolume { volume: String, other: Name },
+    #[error(
+        "the app {other} has the user id {id} too, because ids follow from names; choose another name for this app or its `user`"
+    )]
+    ForeignUserId { id: u32, other: Name },
     #[error("the first release of {0} is under way; try again when it has ended")]
     FirstRelease(Name),
     #[error("too many releases of {0} are waiting; try again when they have ended")]

@@ -7,8 +7,9 @@ use crate::features::data::DataRisk;
 use crate::features::group::data_locations;
 use regrow_model::app::Release;
 use regrow_model::key::{Change, Record};
+use regrow_model::sandbox::user_id;
 use regrow_model::spec::LinkVariable;
-use regrow_model::{InstanceId, Kind, Name, Ref, desired};
+use regrow_model::{Definition, InstanceId, Kind, Name, Ref, desired};
 use std::collections::BTreeSet;
 
 impl Deploy<'_> {
@@ -51,6 +52,18 @@ impl Deploy<'_> {
                     volume: volume.to_owned(),
                     other: other.shown_name().clone(),
                 });
+            }
+        }
+        Ok(())
+    }
+
+    /// Refuses a new user of a sandbox whose id another app has, or gets back by a rollback.
+    pub(super) fn check_user_ids(self, release: &Release) -> Result<(), DeployError> {
+        for id in &user_ids(release) - &user_ids(self.current()) {
+            let mut others = Deploy::all(self.view).filter(|other| other.name != self.name);
+            let has_id = |other: &Deploy<'_>| other.releases().any(|(_, release)| user_ids(release).contains(&id));
+            if let Some(other) = others.find(has_id) {
+                return Err(DeployError::ForeignUserId { id, other: other.shown_name().clone() });
             }
         }
         Ok(())
@@ -134,6 +147,21 @@ impl Deploy<'_> {
         }
         Ok(())
     }
+}
+
+fn user_ids(release: &Release) -> BTreeSet<u32> {
+    let mut ids = BTreeSet::new();
+    for (_, object) in release.all() {
+        let (sandbox, user) = match &object.definition {
+            Definition::Group { spec, .. } => (&spec.app_sandbox, spec.user.as_deref()),
+            Definition::Job { spec, .. } => (&spec.app_sandbox, None),
+            _ => continue,
+        };
+        if let Some(app) = sandbox {
+            ids.extend([user_id(&app.name, None), user_id(&app.name, user)]);
+        }
+    }
+    ids
 }
 
 fn secrets_of(release: &Release) -> BTreeSet<Name> {

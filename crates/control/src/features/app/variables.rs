@@ -2,7 +2,7 @@
 
 use super::domains::is_web;
 use regrow_model::app::{BuiltImage, Release, Variables};
-use regrow_model::spec::{Group, Job, Provider};
+use regrow_model::spec::{Group, Job, Provider, Route};
 use regrow_model::{Definition, Kind, Name, Ref};
 use std::collections::BTreeSet;
 
@@ -30,7 +30,15 @@ pub fn give(definition: &mut Definition, variables: &Variables) -> Variables {
 /// The groups that a changed variable does not restart: servers with data that only the app's other groups call. One
 /// instance cannot restart without failed requests.
 pub fn databases(release: &Release) -> BTreeSet<Name> {
-    let web_routes = release.routes().filter(|(_, route)| route.port.is_none());
+    databases_among(&Vec::from_iter(release.groups()), release.routes())
+}
+
+/// The databases among all groups of an app with these routes.
+pub fn databases_among<'a>(
+    groups: &[(&Name, &Group)],
+    routes: impl Iterator<Item = (&'a Name, &'a Route)>,
+) -> BTreeSet<Name> {
+    let web_routes = routes.filter(|(_, route)| route.port.is_none());
     let public: BTreeSet<&Name> = web_routes.flat_map(|(_, route)| &route.service).collect();
     let is_database = |(name, group): &(&Name, &Group)| {
         let has_own_image = group.watch.iter().flatten().any(|path| BuiltImage::is_file(path));
@@ -41,8 +49,8 @@ pub fn databases(release: &Release) -> BTreeSet<Name> {
         let is_public = is_web(name) || group.service.as_ref().is_some_and(|service| public.contains(service));
         group.has_data() && is_server && !is_public
     };
-    let found: BTreeSet<Name> = release.groups().filter(is_database).map(|(name, _)| name.clone()).collect();
-    if found.len() < release.groups().count() { found } else { BTreeSet::new() }
+    let found: BTreeSet<Name> = groups.iter().copied().filter(is_database).map(|(name, _)| name.clone()).collect();
+    if found.len() < groups.len() { found } else { BTreeSet::new() }
 }
 
 /// The names of the variables that are set, changed or removed.

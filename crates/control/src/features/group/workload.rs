@@ -7,12 +7,16 @@ use crate::features::network::Addresses;
 use regrow_model::container::{Container, Mount, Publish};
 use regrow_model::data::DataLocation;
 use regrow_model::process::Process;
+use regrow_model::sandbox::Sandbox;
 use regrow_model::secret::{Placeholder, SecretVariable, SecretVersion};
 use regrow_model::spec::{LinkVariable, Provider, Volume};
 use regrow_model::{InstanceId, View, Workload, desired};
 use regrow_render::absolute;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+
+/// A lower port needs a capability.
+const UNPRIVILEGED_PORT_MIN: u16 = 1024;
 
 /// The workload of a slot at a place.
 pub(super) fn workload(view: &View, target: &Target<'_>, id: &InstanceId, place: &Placement) -> Workload {
@@ -81,10 +85,13 @@ fn process(group: &desired::Group, id: &InstanceId, place: &Placement, addresses
         Some(directory) => Path::new(&group.root).join(directory).to_string_lossy().into_owned(),
         None => group.root.clone(),
     };
-    let data = data.iter().map(|folder| Path::new(&directory).join(folder).to_string_lossy().into_owned()).collect();
+    let data: Vec<String> =
+        data.iter().map(|folder| Path::new(&directory).join(folder).to_string_lossy().into_owned()).collect();
+    let sandbox = sandbox(group).map(|of_app| Sandbox { user: spec.user.clone(), paths: data.clone(), ..of_app });
     Process {
         data,
-        binds_low_ports: false,
+        binds_low_ports: sandbox.is_some() && place.port < UNPRIVILEGED_PORT_MIN,
+        sandbox: sandbox.map(Box::new),
         command,
         directory,
         environment,
@@ -150,11 +157,16 @@ fn container(group: &desired::Group, id: &InstanceId, place: &Placement, address
         networks: spec.networks.clone(),
         aliases: spec.aliases.clone(),
         labels: spec.labels.clone(),
+        sandbox: sandbox(group).map(Box::new),
         settings: spec.container_settings(),
         connectivity: addresses.connectivity(&id.group, spec),
         limits: spec.limits.clone(),
         logs: (&spec.logs).into(),
     }
+}
+
+fn sandbox(group: &desired::Group) -> Option<Sandbox> {
+    group.spec.app_sandbox.as_ref().map(|app| Sandbox::new(app, &group.root))
 }
 
 fn address(addresses: Addresses<'_>, variable: &str) -> Option<String> {

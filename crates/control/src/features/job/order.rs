@@ -7,6 +7,7 @@ use regrow_model::limits::{CONCURRENCY_KEYS_MAX, PRIORITY_MAX, RUN_BYTES_MAX};
 use regrow_model::run::{
     AnsibleTask, ExecTask, HttpTask, Inventory, ModuleArgs, Order, Play, Slot, SshTask, StepTask, Task,
 };
+use regrow_model::sandbox::Sandbox;
 use regrow_model::spec::survey::{Answers, is_host, is_name};
 use regrow_model::spec::{Adhoc, Ansible, Checkout, Exec, Http, JobKind, Ssh, Step, StepKind, Target};
 use regrow_model::{Kind, Name, Ref, Time, View, desired};
@@ -75,6 +76,7 @@ pub fn order_of(
         slots: maker.slots(name, spec.concurrency.runs, &spec.concurrency.keys)?,
         task,
         root: root.clone(),
+        sandbox: spec.app_sandbox.as_ref().map(|app| Box::new(Sandbox::new(app, root))),
         secrets: spec.secrets.clone(),
         environment: spec.environment.clone(),
         priority: request.priority.unwrap_or(spec.priority),

@@ -98,6 +98,7 @@ fn of_endpoint(view: &View, node: &Name, service: &Name, id: &InstanceId, endpoi
             Workload::Process(process) => vec![process.directory.clone()],
             Workload::Docker(container) => container.mounts.iter().map(|it| it.source.clone()).collect(),
         },
+        sandbox: assignment.workload.sandbox().map(|sandbox| sandbox.clone().with_release(&directory)),
         directory,
         user: match &assignment.workload {
             Workload::Process(process) => process.user.clone(),

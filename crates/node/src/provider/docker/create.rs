@@ -1,5 +1,6 @@
 //! A container in the words of Docker's API.
 
+use crate::sandbox::share;
 use bollard::models::{
     ContainerCreateBody, DeviceMapping, EndpointSettings, HostConfig, HostConfigLogConfig, Mount, MountType,
     NetworkingConfig, PortBinding, PortMap, ResourcesUlimits, RestartPolicy, RestartPolicyNameEnum,
@@ -97,7 +98,7 @@ fn ports(publish: &Publish) -> PortMap {
 }
 
 pub(super) fn host(container: &Container, port_bindings: Option<PortMap>) -> HostConfig {
-    let Limits { open_files, processes, memory_mib, file_size_mib, cpu } = &container.limits;
+    let Limits { open_files, processes, memory_mib, file_size_mib, cpu } = &limits(container);
     let number = |value: u64| i64::try_from(value).unwrap_or(i64::MAX);
     let limit = |name: &str, value: u64| ResourcesUlimits {
         name: Some(name.to_owned()),
@@ -119,6 +120,8 @@ pub(super) fn host(container: &Container, port_bindings: Option<PortMap>) -> Hos
         // No swap beyond it: a limit that swaps makes everything on the node slow.
         memory_swap: memory,
         nano_cpus: cpu.map(|cpu| i64::from(cpu.thousandths) * 1_000_000),
+        oom_score_adj: container.sandbox.as_deref().map(share::oom_score_adjustment),
+        security_opt: container.sandbox.as_ref().map(|_| vec!["no-new-privileges".to_owned()]),
         pids_limit: processes.map(number),
         ulimits: (!ulimits.is_empty()).then_some(ulimits),
         log_config: Some(HostConfigLogConfig {
@@ -127,6 +130,15 @@ pub(super) fn host(container: &Container, port_bindings: Option<PortMap>) -> Hos
         }),
         ..settings(&container.settings)
     }
+}
+
+/// Docker has its own control groups, so each container of a sandboxed app gets the share of a whole app.
+fn limits(container: &Container) -> Limits {
+    if container.sandbox.is_none() {
+        return container.limits.clone();
+    }
+    let share_mib = share::memory_bytes().map(|bytes| bytes >> 20);
+    Limits { memory_mib: container.limits.memory_mib.or(share_mib), ..share::with_defaults(&container.limits) }
 }
 
 fn settings(settings: &ContainerSettings) -> HostConfig {

@@ -13,6 +13,7 @@ mod watch;
 use crate::clock::now;
 use crate::error::io_error;
 use crate::proc;
+use crate::shim::command::ShimCommand;
 use record::{Folder, State};
 use regrow_sys::file::if_exists;
 
@@ -25,15 +26,6 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::{mpsc, watch as channel};
-
-/// How to run this same program as a shim.
-#[derive(Clone, Debug)]
-pub struct ShimCommand {
-    /// The program, an absolute path.
-    pub program: PathBuf,
-    /// Arguments that lead to [`crate::shim_main`].
-    pub arguments: Vec<String>,
-}
 
 /// The instances of one node.
 #[derive(Debug)]

@@ -31,7 +31,7 @@ impl Instances {
         let start = || {
             let mut command = Command::new(&self.shim.program);
             command.args(&self.shim.arguments).args([one_off::HOLD, &std::process::id().to_string()]);
-            command.env_clear().envs(crate::exec::base_environment()).envs(one_off::variables(process));
+            command.env_clear().envs(crate::exec::base_environment()).envs(crate::shim::command::variables(process));
             let (input, streams) = match attachment.terminal {
                 Some(size) => terminal(&mut command, size)?,
                 None => pipes(&mut command)?,

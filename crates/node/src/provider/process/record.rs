@@ -112,6 +112,9 @@ pub(crate) struct State {
     pub(crate) shim: ProcessId,
     /// `/proc/sys/kernel/random/boot_id`: process ids say nothing about another boot.
     pub(crate) boot: String,
+    /// It runs in a sandbox.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_sandbox: bool,
 }
 
 impl State {

@@ -4,12 +4,12 @@ use super::docker::{self, Images};
 use super::{CleanupError, Needs, in_folder, with_ages};
 use crate::client::folder::{DeployFolder, by_last_use};
 use crate::client::folder_list::{FolderList, entries};
+use crate::client::working_folders::WorkingFolders;
 use crate::context::Context;
 use crate::decide::retention::Retention;
 use regrow_model::{CauseId, Digest, Time, desired};
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::SystemTime;
@@ -59,7 +59,7 @@ pub(super) async fn clean(context: &Arc<Context>, needs: &Arc<Needs>, images: &m
 }
 
 fn plans(context: &Context, needs: &Needs) -> Vec<FolderPlan> {
-    let working_folders = LazyCell::new(working_folders);
+    let working_folders = LazyCell::new(WorkingFolders::read);
     let plan = |deploy: Arc<desired::Deploy>, is_gone: bool| {
         let all = by_last_use(&deploy.folder);
         let paths: Vec<&PathBuf> = needs.paths.iter().filter(|path| path.starts_with(&deploy.folder)).collect();
@@ -68,9 +68,7 @@ fn plans(context: &Context, needs: &Needs) -> Vec<FolderPlan> {
         let retention = if is_gone { Retention::NONE } else { Retention::CHECKOUTS };
         let mut expired = retention.expired(with_ages(unused.clone(), needs.at));
         // A job or a shell may still run in the tree.
-        expired.retain(|id| {
-            inode(Path::new(&deploy.tree_folder(*id))).is_none_or(|tree| !working_folders.contains(&tree))
-        });
+        expired.retain(|id| !working_folders.is_in_use(Path::new(&deploy.tree_folder(*id))));
         let old = if is_gone {
             expired.clone()
         } else {
@@ -133,25 +131,6 @@ impl FolderPlan {
 /// Whether this is the folder of an app or a preview. An operator may have prepared the `folder` of a deploy from git.
 fn is_named_by_regrow(folder: &str) -> bool {
     folder.rsplit_once('/').is_some_and(|(parent, _)| parent.ends_with("-apps") || parent.ends_with(".previews"))
-}
-
-/// The working directories of the processes that run in a release, and the folders above those.
-fn working_folders() -> BTreeSet<(u64, u64)> {
-    let mut all = BTreeSet::new();
-    for process in entries(Path::new("/proc")) {
-        let mut folder = process.join("cwd");
-        // Other folders are not opened, because one on a network file system could hang.
-        let is_in_release = fs::read_link(&folder).is_ok_and(|path| path.iter().any(|part| part == "releases"));
-        while is_in_release && inode(&folder).is_some_and(|found| all.insert(found)) {
-            folder.push("..");
-        }
-    }
-    all
-}
-
-/// The device and the inode of a folder. Its path can be another one in each mount namespace.
-fn inode(folder: &Path) -> Option<(u64, u64)> {
-    folder.metadata().ok().map(|found| (found.dev(), found.ino()))
 }
 
 fn real_path(path: &str) -> PathBuf {

@@ -80,6 +80,7 @@ impl Master {
             environment: [("GLIBC_TUNABLES".to_owned(), HUGE_PAGES.to_owned())].into(),
             secrets: Default::default(),
             user: folder.owner.map(|(user, _)| user.to_string()),
+            sandbox: None,
             binds_low_ports: true,
             connectivity: Default::default(),
             limits: Limits { open_files: Some(open_files), ..Limits::default() },

@@ -76,6 +76,7 @@ impl Cluster {
             limits: spec::Limits::default(),
             logs: LogKeep { bytes: 1, files: 1 },
             data: Vec::new(),
+            sandbox: None,
             binds_low_ports: false,
             secrets: Default::default(),
         };

@@ -12,20 +12,20 @@ use std::path::Path;
 const DEPTH_MAX: usize = 128;
 
 /// A file, link or folder.
-pub(super) struct FolderEntry<'a> {
-    pub(super) parent: BorrowedFd<'a>,
-    pub(super) name: &'a CStr,
-    pub(super) stat: Stat,
+pub(crate) struct FolderEntry<'a> {
+    pub(crate) parent: BorrowedFd<'a>,
+    pub(crate) name: &'a CStr,
+    pub(crate) stat: Stat,
 }
 
 impl FolderEntry<'_> {
-    pub(super) fn file_type(&self) -> FileType {
+    pub(crate) fn file_type(&self) -> FileType {
         FileType::from_raw_mode(self.stat.st_mode)
     }
 }
 
 /// Calls `visit` for everything below `top`, except in `lost+found`, until it breaks. A file has nothing below it.
-pub(super) fn below(
+pub(crate) fn below(
     top: &Path,
     mut visit: impl FnMut(&FolderEntry<'_>) -> io::Result<ControlFlow<()>>,
 ) -> io::Result<ControlFlow<()>> {

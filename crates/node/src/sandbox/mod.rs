@@ -1,0 +1,54 @@
+//! The sandbox of an app's processes. The launcher enters it just before it becomes the program.
+//!
+//! **Guarantees.** The program has the app's user and cannot gain privileges. It sees the system read-only, and of all other
+//! files only those of its [`Sandbox`]. If a step fails, the program does not start. No further process stays beside it.
+//!
+//! Design: `docs/design/0076-sandbox.md`.
+
+mod error;
+mod etc;
+mod layer;
+mod mount;
+mod root;
+pub(crate) mod share;
+mod trusted_path;
+
+pub use layer::Layer;
+pub(crate) use trusted_path::trusted_path;
+
+use error::{SandboxError, cannot};
+use regrow_model::sandbox::Sandbox;
+use rustix::fs::{FileType, Mode};
+use rustix::process::{geteuid, umask};
+use std::io::{self, IsTerminal};
+
+/// Moves this process, which must have one thread, into a sandbox. The caller then changes the user.
+pub(crate) fn enter(sandbox: &Sandbox) -> Result<(), SandboxError> {
+    if !geteuid().is_root() {
+        return Err(SandboxError::NotRoot);
+    }
+    let oom_score = share::oom_score_adjustment(sandbox).to_string();
+    std::fs::write("/proc/self/oom_score_adj", oom_score).map_err(cannot("set", "oom_score_adj"))?;
+    give_streams_to(sandbox.user_id()).map_err(cannot("change the owner of", "its standard streams"))?;
+    // The folders on the way to the app's files must be open to its user.
+    let inherited = umask(Mode::WGRP | Mode::WOTH);
+    root::replace(sandbox)?;
+    umask(inherited);
+    rustix::thread::set_no_new_privs(true).map_err(cannot("set", "no_new_privs"))
+}
+
+/// The variables that tell a program who it runs as.
+pub(crate) fn user_environment(sandbox: &Sandbox) -> [(&'static str, &str); 3] {
+    [("HOME", etc::HOME), ("USER", sandbox.user_name()), ("LOGNAME", sandbox.user_name())]
+}
+
+/// Programs open them again by name, as `/dev/stderr`. `/dev/null` is the whole node's, and keeps its owner.
+fn give_streams_to(user: u32) -> io::Result<()> {
+    for stream in [rustix::stdio::stdin(), rustix::stdio::stdout(), rustix::stdio::stderr()] {
+        let is_pipe = FileType::from_raw_mode(rustix::fs::fstat(stream)?.st_mode) == FileType::Fifo;
+        if is_pipe || stream.is_terminal() {
+            std::os::unix::fs::fchown(stream, Some(user), None)?;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,114 @@
+//! Resolves the keys `sandbox` of a spec, and refuses anything that would silently run outside the sandbox.
+
+use super::error::{SandboxConflict, SourceError};
+use regrow_control::features::app::{ReleaseInputs, variables};
+use regrow_model::app::Tree;
+use regrow_model::data::names_file;
+use regrow_model::sandbox::{AppSandbox, user_id};
+use regrow_model::spec::{Group, Job, JobKind, Provider, Service, Spec, Step, StepKind};
+use regrow_model::{Kind, Ref};
+
+pub(super) fn resolve(inputs: &ReleaseInputs, spec: &mut Spec, tree: &mut Tree) -> Result<(), SourceError> {
+    let is_default = spec.sandbox.unwrap_or_default();
+    let refuse = |kind, name, conflict| SourceError::Sandbox(conflict).of(&Ref::new(kind, name));
+    if is_default && let Some(name) = spec.templates.keys().next() {
+        return Err(refuse(Kind::Template, name, SandboxConflict::Template));
+    }
+    let of_app = AppSandbox { name: inputs.app.clone(), folder: inputs.wanted.folder.clone(), is_database: false };
+    let owner = Some(user_id(&inputs.app, None));
+    let databases = variables::databases_among(&Vec::from_iter(&spec.groups), spec.routes.iter());
+    for (name, group) in &mut spec.groups {
+        if group.sandbox.take().unwrap_or(is_default) {
+            let service = group.service.as_ref().and_then(|service| spec.services.get(service));
+            check_group(group, service).map_err(|conflict| refuse(Kind::Group, name, conflict))?;
+            group.app_sandbox = Some(Box::new(AppSandbox { is_database: databases.contains(name), ..of_app.clone() }));
+            tree.owner = owner;
+        }
+    }
+    for (name, job) in &mut spec.jobs {
+        if job.group.is_some() && job.sandbox.is_some() {
+            return Err(refuse(Kind::Job, name, SandboxConflict::JobInGroup));
+        }
+        if job.sandbox.take().unwrap_or(is_default) {
+            check_job(job).map_err(|conflict| refuse(Kind::Job, name, conflict))?;
+            job.app_sandbox = job.group.is_none().then(|| Box::new(of_app.clone()));
+            tree.owner = owner;
+        }
+    }
+    Ok(())
+}
+
+fn check_group(group: &Group, service: Option<&Service>) -> Result<(), SandboxConflict> {
+    if service.is_some_and(|service| service.checks.iter().any(|check| check.user.is_some())) {
+        return Err(SandboxConflict::CheckUser);
+    }
+    if group.provider == Provider::Docker {
+        return Ok(());
+    }
+    if matches!(group.user.as_deref(), Some("root" | "0")) {
+        return Err(SandboxConflict::Root);
+    }
+    if let Some(directory) = group.directory.as_ref().filter(|directory| directory.starts_with('/')) {
+        return Err(SandboxConflict::Directory(directory.clone()));
+    }
+    match group.data.iter().find(|path| path.starts_with('/') && names_file(path)) {
+        Some(file) => Err(SandboxConflict::DataFile(file.clone())),
+        None => Ok(()),
+    }
+}
+
+fn check_job(job: &Job) -> Result<(), SandboxConflict> {
+    match job.kind() {
+        Some(JobKind::Single(step)) => check_step(step),
+        Some(JobKind::Steps(steps)) => steps.iter().filter_map(Step::kind).try_for_each(check_step),
+        None => Ok(()),
+    }
+}
+
+fn check_step(step: StepKind<'_>) -> Result<(), SandboxConflict> {
+    match step {
+        // A request runs none of the app's code.
+        StepKind::Exec(_) | StepKind::Http(_) => Ok(()),
+        StepKind::Ansible(_) | StepKind::Adhoc(_) | StepKind::Ssh(_) | StepKind::Regrow(_) | StepKind::Checkout(_) => {
+            Err(SandboxConflict::Step(step.key()))
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::decide::rollout_tests::{Shop, files};
+
+    #[test]
+    fn a_group_overrides_the_app_and_the_release_command_follows_its_group() {
+        for (app, web, expected) in [
+            ("", "", ""),
+            ("sandbox: true,", "", "shop-release web worker"),
+            ("sandbox: true,", "sandbox: false,", "worker"),
+            ("", "sandbox: true,", "shop-release web"),
+        ] {
+            let groups = format!("web: {{{web} command: [a]}}, worker: {{command: [a]}}");
+            let spec = format!("app: shop, {app} release: [migrate], groups: {{{groups}}}");
+            let build = Shop::new("").build(&files(&spec, &[])).expect(&spec);
+            let sandboxed = build.resolved.spec.groups.iter().filter(|(_, group)| group.app_sandbox.is_some());
+            assert_eq!(Vec::from_iter(sandboxed.map(|(name, _)| name.as_str())).join(" "), expected, "{spec}");
+        }
+    }
+
+    #[test]
+    fn nothing_leaves_the_sandbox_silently() {
+        for (keys, expected) in [
+            ("groups: {a: {command: [a], user: root}}", "group/a: nothing runs as root"),
+            ("groups: {a: {command: [a], directory: /srv}}", "does not have the folder /srv"),
+            ("groups: {a: {command: [a], data: [/srv/a.sqlite3]}}", "the single file /srv/a.sqlite3"),
+            ("groups: {a: {command: [a], check: {script: [a], user: root}}}", "remove the check's `user`"),
+            ("groups: {a: {command: [a], app_sandbox: {name: other, folder: /}}}", "app_sandbox"),
+            ("jobs: {a: {steps: [{name: a, regrow: {command: [status]}}]}}", "job/a: `regrow` does not run"),
+            ("templates: {a: {source: a.j2, destination: a}}", "template/a: the agent writes"),
+        ] {
+            let files = files(&format!("app: shop, sandbox: true, {keys}"), &[("a.j2", "")]);
+            let why = Shop::new("").build(&files).expect_err(expected).to_string();
+            assert!(why.contains(expected), "{why}");
+        }
+    }
+}
