@@ -74,6 +74,8 @@ soak)
     extras+=("manager-cache npm_cache yarn@1 @yarnpkg/cli-dist@4 pnpm@9")
     extras+=("opentofu conda opentofu" "traefik conda traefik")
     extras+=("opensearch conda opensearch=3" "python-redis pypi features/redis/tests/redis_py.requirements.txt redis==5.0.8")
+    # Debian 13 has a systemd that knows DelegateSubgroup. The VM runs this machine's binary, and is an x86 one.
+    [ "$(uname -m)" != x86_64 ] || extras+=("vm vm trixie curl haproxy iproute2 jq procps")
     ;;
 bench)
     packages=(
@@ -120,6 +122,17 @@ from_npm_cache() { # FOLDER PACKAGE…: for npm on a host without a network
 from_debootstrap() { # FOLDER RELEASE PACKAGE…: the smallest system, which can install these packages without a network
     as_root debootstrap --variant=minbase "$2" "$1" && as_root chroot "$1" apt-get -q update &&
         as_root chroot "$1" apt-get install -qy --download-only --no-install-recommends "${@:3}"
+}
+
+# QEMU stays in FOLDER/system with its libraries, because its package can conflict with this machine's qemu-utils.
+from_vm() { # FOLDER RELEASE PACKAGE…: for tests/isolation/vm.sh, a disk with systemd and these packages, a kernel and QEMU
+    local system=$1/system
+    local install=(chroot "$system" env DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends)
+    as_root mkdir -p "$system" && as_root debootstrap --variant=minbase "$2" "$system" &&
+        as_root install -m 755 /dev/stdin "$system/usr/sbin/policy-rc.d" <<<$'#!/bin/sh\nexit 101' &&
+        as_root "${install[@]}" linux-image-cloud-amd64 systemd-sysv "${@:3}" && as_root chroot "$system" apt-get clean &&
+        as_root mkfs.ext4 -q -d "$system" "$1/disk" 4G &&
+        as_root "${install[@]}" qemu-system-x86 && as_root chroot "$system" apt-get clean
 }
 
 from_pypi() { # FOLDER REQUIREMENTS [PACKAGE]: the source of PACKAGE, which has its tests, goes to FOLDER/source
