@@ -20,6 +20,7 @@ mod etcd_api;
 mod gossip;
 mod groups;
 mod inventory;
+mod isolation;
 mod jobs;
 mod logs;
 mod network;

@@ -1,0 +1,36 @@
+//! The sandbox and the shares of apps. Each script says at its top what it shows.
+
+use crate::support::needs::{DOCKER, SCRIPT};
+use crate::support::script::run;
+use regrow_testing::{installed, needs};
+
+#[test]
+fn every_process_of_an_app_is_in_its_sandbox() {
+    needs!(SCRIPT, "busybox");
+    run("isolation/processes.sh", 2, &[], &[]);
+}
+
+#[test]
+fn a_sandbox_keeps_data_and_changes_no_release() {
+    needs!(SCRIPT, "busybox");
+    run("isolation/files.sh", 1, &[], &[]);
+}
+
+#[test]
+fn nothing_runs_where_a_sandbox_cannot_be_had() {
+    needs!(SCRIPT);
+    run("isolation/unavailable.sh", 1, &[], &[]);
+}
+
+#[test]
+fn a_container_gains_no_privileges() {
+    needs!(SCRIPT, DOCKER, "busybox");
+    run("isolation/containers.sh", 1, &[], &[]);
+}
+
+#[test]
+#[ignore = "an emulated VM needs the whole machine: `make soak` runs it"]
+fn a_greedy_app_costs_its_neighbour_no_request() {
+    needs!(SCRIPT);
+    run("isolation/shares.sh", 1, &[], &[("VM", installed("vm").as_os_str())]);
+}
