@@ -27,9 +27,17 @@ pub(crate) struct Reserved {
 }
 
 impl Reserved {
+    const EXTENSION: &str = "reserved";
+
+    /// Reads the value, also while a slow disk holds up its writer.
+    pub(crate) fn read<T: DeserializeOwned>(path: &Path) -> Option<T> {
+        // In this order, a rename in between hides nothing.
+        read_json(&path.with_extension(Reserved::EXTENSION)).or_else(|| read_json(path))
+    }
+
     /// Takes `bytes` of room beside `path`. A file system that cannot reserve is taken as it is.
     pub(crate) fn new(path: &Path, bytes: u64) -> io::Result<Reserved> {
-        let temporary = path.with_extension("reserved");
+        let temporary = path.with_extension(Reserved::EXTENSION);
         let file = File::create(&temporary)?;
         match rustix::fs::fallocate(&file, rustix::fs::FallocateFlags::empty(), 0, bytes) {
             Ok(()) | Err(rustix::io::Errno::OPNOTSUPP | rustix::io::Errno::NOSYS) => {}

@@ -61,10 +61,10 @@ pub(super) fn hold() -> ExitCode {
     // An agent that is gone by now reads state.json when it comes back.
     let _ = serde_json::to_vec(&answer).map(|answer| agent.write_all(&answer));
     drop(agent);
+    let has_sandbox = order.process.sandbox.is_some();
     drop(order);
     match begun {
         Ok(holder) => {
-            let has_sandbox = holder.state.has_sandbox;
             holder.stay();
             if has_sandbox {
                 cgroup::remove_idle_apps();
@@ -137,7 +137,6 @@ impl Holder {
             incarnation: order.incarnation,
             process,
             shim: own,
-            has_sandbox: order.process.sandbox.is_some(),
             boot: crate::proc::boot().unwrap_or_default().to_owned(),
         };
         let path = folder.state_file();

@@ -65,24 +65,13 @@ impl Bench {
         self.world().act(&stop(instance, incarnation, "TERM", grace)).await
     }
 
-    /// The next end that is seen. On a busy machine it is told before its cause is known, which is then read from the
-    /// shim's note, as the next agent would.
+    /// The next end that is seen.
     pub(crate) async fn exited(&mut self) -> (InstanceId, u64, Exit) {
-        let exited = loop {
+        loop {
             let next = tokio::time::timeout(WAIT_MAX, self.sees.recv()).await.expect("an end in time");
             if let Some(Observation::Exited { instance, incarnation, exit, .. }) = next {
-                break (instance, incarnation, exit);
+                return (instance, incarnation, exit);
             }
-        };
-        if exited.2.code.or(exited.2.signal).is_some() {
-            return exited;
-        }
-        let shim = shim_of(&self.data(), &exited.0.to_string());
-        until(|| (!is_alive(shim)).then_some(()), || "the shim's end".to_owned()).await;
-        let note = std::fs::read(self.data().join(format!("instances/{}/exit.json", exited.0)));
-        match note.ok().and_then(|note| serde_json::from_slice::<serde_json::Value>(&note).ok()) {
-            Some(note) => (exited.0, exited.1, serde_json::from_value(note["exit"].clone()).expect("an exit")),
-            None => exited,
         }
     }
 

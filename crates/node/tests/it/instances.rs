@@ -26,6 +26,20 @@ async fn a_life() {
     assert!(!is_alive(started) && !is_alive(shim));
 }
 
+/// Shows that an exit keeps its status although the shim is held up, as on a starved node.
+#[tokio::test]
+async fn a_late_shim_still_reports_the_status() {
+    let mut bench = Bench::new();
+    let started = bench.started("web-0", 1, process(&["sleep", "1000"])).await;
+    let shim = shim_of(&bench.data(), "web-0");
+    kill(shim, "STOP");
+    kill(started, "TERM");
+    let early = tokio::time::timeout(Duration::from_millis(200), bench.exited()).await;
+    kill(shim, "CONT");
+    assert!(early.is_err(), "{early:?}");
+    assert_eq!(bench.exited().await.2.signal, Some(15));
+}
+
 /// Shows that a start whose outcome was lost is done again without a second process.
 #[tokio::test]
 async fn start_again_finds_it() {

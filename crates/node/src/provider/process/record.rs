@@ -85,7 +85,7 @@ impl Folder {
 
     /// How `incarnation` ended, when its shim noted it.
     pub(crate) fn exit_of(&self, incarnation: u64) -> Option<Exit> {
-        let ended: Ended = durable::read_json(&self.exit_file())?;
+        let ended: Ended = durable::Reserved::read(&self.exit_file())?;
         (ended.incarnation == incarnation).then_some(ended.exit)
     }
 
@@ -112,9 +112,6 @@ pub(crate) struct State {
     pub(crate) shim: ProcessId,
     /// `/proc/sys/kernel/random/boot_id`: process ids say nothing about another boot.
     pub(crate) boot: String,
-    /// It runs in a sandbox.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) has_sandbox: bool,
 }
 
 impl State {

@@ -10,11 +10,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::watch as channel;
 
-/// Longest wait for the shim's note of how its process ended, before the end is told without it: news of a death is
-/// worth more than its cause.
-const EXIT_WAIT_MAX: Duration = Duration::from_millis(50);
-/// The same in a sandbox. Only the note says that an instance has run out of memory, and just then the node is slow.
-const SANDBOX_EXIT_WAIT_MAX: Duration = Duration::from_secs(2);
+/// Longest wait for the shim's note of how its process ended. It takes about a millisecond, unless the node is starved. Without
+/// the note, a release command that has succeeded counts as failed.
+const EXIT_WAIT_MAX: Duration = Duration::from_secs(2);
 /// Time before the second look for the note; each later one waits twice as long.
 const EXIT_LOOK_FIRST: Duration = Duration::from_millis(1);
 /// Time between two rounds of ending what a dead shim left behind.
@@ -79,18 +77,17 @@ impl Watched {
     }
 }
 
-/// How a life ended, as far as its shim notes it in time.
+/// How a life ended, as far as its shim notes it within [`EXIT_WAIT_MAX`].
 pub(super) async fn ended(folder: &Folder, state: &State) -> Exit {
     let incarnation = state.incarnation;
     let begun_at = tokio::time::Instant::now();
-    let wait_max = if state.has_sandbox { SANDBOX_EXIT_WAIT_MAX } else { EXIT_WAIT_MAX };
     let mut pause = EXIT_LOOK_FIRST;
     loop {
         if let Some(exit) = folder.exit_of(incarnation) {
             return exit;
         }
         let noting = state.is_of_this_boot() && proc::is_alive(state.shim);
-        if !noting || begun_at.elapsed() >= wait_max {
+        if !noting || begun_at.elapsed() >= EXIT_WAIT_MAX {
             // The note may have come between the two looks.
             return folder.exit_of(incarnation).unwrap_or_else(unseen);
         }
