@@ -25,7 +25,7 @@ release: [bash, limits.sh, release]
 groups:
   web:
     command: [sh, -c, 'bash limits.sh "instance on $REGROW_NODE"; exec sleep 999']
-    check: {script: [sh, -c, 'test -s "checked-$INSTANCE" || bash limits.sh check >"checked-$INSTANCE"'], interval: 5s, timeout: 5s}
+    check: {script: [sh, -c, 'test -s "$HOME/checked-$INSTANCE" || bash limits.sh check >"$HOME/checked-$INSTANCE"'], interval: 5s, timeout: 5s}
     placement: {per_node: 1}
 jobs:
   alone: {exec: {command: [sh, -c, 'bash limits.sh job | tee "$REGROW_ARTEFACTS/result"']}}
@@ -38,7 +38,7 @@ all_find() { # LIST: every kind of process reports it
     for slot in 0 1; do
         soon has "instance on n$((slot + 1)): $expected" regrow logs web
         has "shell: $expected" regrow shell --in "web-$slot" -- bash limits.sh shell
-        has "check: $expected" regrow shell --in "web-$slot" -- cat "checked-web-$slot"
+        has "check: $expected" regrow shell --in "web-$slot" -- sh -c 'cat "$HOME/checked-$INSTANCE"'
     done
     has "job: $expected" regrow job run alone
     has "job: $expected" regrow job run beside
