@@ -83,13 +83,15 @@ sandbox: true
 groups:
   web:
     command: [perl, app.pl, web]
+    update: {health_within: 3m}
     environment: {DATABASE: "${service.db}"}
     check: {http: /, interval: 10s, timeout: 10s}
   db:
     command: [perl, app.pl, database, "1024"]
+    update: {health_within: 3m}
     check: {tcp: true, interval: 10s, timeout: 10s}
     data: [data]
-  work: {command: [perl, app.pl, work, "1"]}
+  work: {command: [perl, app.pl, work, "1"], update: {health_within: 3m}}
 routes:
   web: {domain: "*", service: web, https: off}
 END
@@ -97,10 +99,10 @@ cat >hog/regrow.yaml <<'END'
 app: hog
 sandbox: true
 groups:
-  leak: {command: [perl, app.pl, leak]}
+  leak: {command: [perl, app.pl, leak], update: {health_within: 3m}}
   # With one user for the whole app, RLIMIT_NPROC would refuse a fork before the cgroup does.
-  forks: {command: [perl, app.pl, forks], user: nobody}
-  spin: {command: [perl, app.pl, spin, "32"]}
+  forks: {command: [perl, app.pl, forks], user: nobody, update: {health_within: 3m}}
+  spin: {command: [perl, app.pl, spin, "32"], update: {health_within: 3m}}
 END
 for app in shop hog; do regrow deploy -C $app; done
 patiently is 64 get
