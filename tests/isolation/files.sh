@@ -1,6 +1,6 @@
 #!/bin/bash
 # The files of a sandboxed app: its data, its secrets, and what it writes into its own folder.
-# shellcheck source=tests/apps/lib.sh disable=SC2016
+# shellcheck source=tests/apps/lib.sh disable=SC2016,SC2119
 . "$REPOSITORY/tests/apps/lib.sh"
 
 keys 1
