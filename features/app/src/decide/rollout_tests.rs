@@ -297,6 +297,24 @@ fn an_old_error_of_a_node_does_not_refuse_the_next_try() {
 }
 
 #[test]
+fn a_rollback_waits_for_a_node_that_still_lists_the_earlier_tree() {
+    let version = |program| files(&spec(program, program), &[("code", program)]);
+    let mut shop = Shop::new("");
+    shop.push_files(version("v1"), true).pass(60);
+    let earlier = shop.deploy().needed_trees();
+    shop.push_files(version("v2"), true).pass(60);
+    let trees = &earlier | &shop.deploy().needed_trees();
+    shop.ask(Request::CheckedOut(name("n1"), Checkout { trees, ..Checkout::default() }));
+    shop.slow.insert(name("n1"));
+    shop.ask(Request::Back(None));
+    shop.pass(20);
+    assert_eq!(shop.serving(), "v2 v2 v2 v2");
+    shop.slow.clear();
+    shop.pass(60);
+    assert_eq!(shop.serving(), "v1 v1 v1 v1");
+}
+
+#[test]
 fn a_paused_cluster_uses_up_no_timeout() {
     let mut shop = Shop::new("timeout: 10s");
     shop.world.pause(Some(shop.world.now.after(Duration::from_secs(30))));

@@ -91,10 +91,18 @@ fn start(edit: &mut Edit<'_>, commit: &CommitId, release: Digest, requests: BTre
     edit.state.rollout =
         Some(Rollout { commit: commit.clone(), release, is_return, requests, phase: Phase::CheckingOut, since, cause });
     edit.set_verdict(commit, Verdict::Deploying, "");
-    // The cause of an earlier error may be mended, so those nodes must try again.
-    for (node, checkout) in edit.deploy.checkouts().filter(|(_, checkout)| !checkout.errors.is_empty()) {
-        let checkout = Checkout { errors: Default::default(), ..checkout.clone() };
-        edit.recorded.changes.push(Change::Put(Record::Checkout(edit.deploy.name.clone(), node.clone(), checkout)));
+    reset_checkouts(edit);
+}
+
+/// Makes the nodes prepare each tree again that does not run. The cause of an earlier error may be fixed, and a tree that has
+/// run until just now still has the changes of its sandbox.
+fn reset_checkouts(edit: &mut Edit<'_>) {
+    let running: BTreeSet<Digest> = edit.deploy.current().trees().collect();
+    for (node, checkout) in edit.deploy.checkouts() {
+        let reset = Checkout { trees: &checkout.trees & &running, errors: BTreeMap::new(), ..checkout.clone() };
+        if reset != *checkout {
+            edit.recorded.changes.push(Change::Put(Record::Checkout(edit.deploy.name.clone(), node.clone(), reset)));
+        }
     }
 }
 
