@@ -10,7 +10,7 @@
 //!
 //! Source: the kernel's "Overlay Filesystem". All methods block.
 
-use crate::walk;
+use crate::{durable, walk};
 use regrow_model::sandbox::Sandbox;
 use rustix::fs::FileType;
 use rustix::mount::{MountFlags, UnmountFlags, mount, unmount};
@@ -54,9 +54,10 @@ impl Layer {
             unmount(self.merged(), UnmountFlags::DETACH)?;
         }
         if self.files().exists() && self.has_written_files()? {
-            saved.parent().map(fs::create_dir_all).transpose()?;
+            saved.parent().map(durable::create_folder).transpose()?;
             fs::set_permissions(self.files(), Permissions::from_mode(0o700))?;
             fs::rename(self.files(), saved)?;
+            durable::sync_folder_of(saved)?;
             tracing::warn!(
                 "kept files that were written into a deployed folder in {}; use `data` for them",
                 saved.display()

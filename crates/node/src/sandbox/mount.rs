@@ -10,11 +10,11 @@ use std::io;
 use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
 
-/// What a sandbox may do with a mount, as far as the permissions of its files allow.
+/// The restrictions of a mount. The permissions of its files apply too.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Access {
-    Read,
-    Write,
+pub(super) enum MountMode {
+    ReadOnly,
+    Writable,
     Device,
 }
 
@@ -29,21 +29,21 @@ impl BindMount {
     pub(super) fn open(
         source: impl AsRef<Path>,
         target: impl AsRef<Path>,
-        access: Access,
+        mode: MountMode,
     ) -> Result<BindMount, SandboxError> {
         let real = fs::canonicalize(&source).map_err(cannot("open", &source))?;
-        BindMount::without_links(&real, target.as_ref(), access)
+        BindMount::without_links(&real, target.as_ref(), mode)
     }
 
     /// Fails if a part of `source` is a link, also one that an app swaps in meanwhile.
-    pub(super) fn without_links(source: &Path, target: &Path, access: Access) -> Result<BindMount, SandboxError> {
+    pub(super) fn without_links(source: &Path, target: &Path, mode: MountMode) -> Result<BindMount, SandboxError> {
         let opened = openat2(CWD, source, OFlags::PATH | OFlags::CLOEXEC, Mode::empty(), ResolveFlags::NO_SYMLINKS);
         let flags = OpenTreeFlags::OPEN_TREE_CLONE
             | OpenTreeFlags::OPEN_TREE_CLOEXEC
             | OpenTreeFlags::AT_EMPTY_PATH
             | OpenTreeFlags::AT_RECURSIVE;
         let copy = File::from(opened.and_then(|path| open_tree(path, "", flags)).map_err(cannot("open", source))?);
-        restrict(&copy, access).map_err(cannot("restrict", source))?;
+        restrict(&copy, mode).map_err(cannot("restrict", source))?;
         Ok(BindMount { source: copy, target: target.to_owned() })
     }
 
@@ -83,11 +83,11 @@ pub(super) fn mount_empty(target: impl AsRef<Path>) -> Result<(), SandboxError> 
 }
 
 #[expect(unsafe_code, reason = "neither rustix nor nix has mount_setattr, and a remount leaves out the mounts below")]
-fn restrict(mount: &File, access: Access) -> io::Result<()> {
-    let attr_set = match access {
-        Access::Read => MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV | MOUNT_ATTR_RDONLY,
-        Access::Write => MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV,
-        Access::Device => MOUNT_ATTR_NOSUID,
+fn restrict(mount: &File, mode: MountMode) -> io::Result<()> {
+    let attr_set = match mode {
+        MountMode::ReadOnly => MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV | MOUNT_ATTR_RDONLY,
+        MountMode::Writable => MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV,
+        MountMode::Device => MOUNT_ATTR_NOSUID,
     };
     let attributes = libc::mount_attr { attr_set, attr_clr: 0, propagation: 0, userns_fd: 0 };
     let flags = libc::AT_EMPTY_PATH | libc::AT_RECURSIVE;

@@ -2,7 +2,7 @@
 
 use super::error::{SandboxError, cannot};
 use super::layer::Layer;
-use super::mount::{Access, BindMount, mount_empty, mount_new};
+use super::mount::{BindMount, MountMode, mount_empty, mount_new};
 use super::trusted_path::trusted_path;
 use super::{etc, share};
 use nix::sched::{CloneFlags, unshare};
@@ -65,22 +65,22 @@ pub(super) fn replace(sandbox: &Sandbox) -> Result<(), SandboxError> {
 }
 
 fn system_mounts() -> Result<Vec<BindMount>, SandboxError> {
-    let mut mounts = vec![BindMount::open("/etc", etc::OF_NODE, Access::Read)?];
+    let mut mounts = vec![BindMount::open("/etc", etc::OF_NODE, MountMode::ReadOnly)?];
     for folder in PROGRAMS.into_iter().chain(GENERATED) {
         if Path::new(folder).is_dir() && link_into_usr(folder).is_none() {
-            mounts.push(BindMount::open(folder, folder, Access::Read)?);
+            mounts.push(BindMount::open(folder, folder, MountMode::ReadOnly)?);
         }
     }
     let is_mounted = |file: &Path| file.starts_with("/etc") || GENERATED.iter().any(|folder| file.starts_with(folder));
     if let Some(resolver) = fs::canonicalize("/etc/resolv.conf").ok().filter(|file| !is_mounted(file)) {
-        mounts.push(BindMount::open(&resolver, &resolver, Access::Read)?);
+        mounts.push(BindMount::open(&resolver, &resolver, MountMode::ReadOnly)?);
     }
     for device in DEVICES {
-        mounts.push(BindMount::open(device, device, Access::Device)?);
+        mounts.push(BindMount::open(device, device, MountMode::Device)?);
     }
     if io::stdin().is_terminal() {
         // ttyname(3) finds it there.
-        mounts.push(BindMount::open("/proc/self/fd/0", "/dev/console", Access::Device)?);
+        mounts.push(BindMount::open("/proc/self/fd/0", "/dev/console", MountMode::Device)?);
     }
     Ok(mounts)
 }
@@ -113,7 +113,7 @@ fn own_mounts(sandbox: &Sandbox) -> Result<Vec<BindMount>, SandboxError> {
             sources.insert(real.clone(), real);
         }
     }
-    sources.iter().map(|(target, source)| BindMount::without_links(source, target, Access::Write)).collect()
+    sources.iter().map(|(target, source)| BindMount::without_links(source, target, MountMode::Writable)).collect()
 }
 
 /// The folders of Regrow that can lie among the system's.
