@@ -28,13 +28,13 @@ pub(crate) fn processes() -> u64 {
     ["threads-max", "pid_max"].into_iter().filter_map(read).min().unwrap_or(NODE_PROCESSES_DEFAULT) / 4
 }
 
-/// Adds the limits that a spec leaves out. They work without control groups, because the app has its own user.
+/// Adds the limits that a spec leaves out, and caps its processes. These limits work without control groups, because the app has its own user.
 pub(crate) fn with_defaults(limits: &Limits) -> Limits {
     // Not every root may raise a hard limit.
     let allowed = |resource, wanted: u64| getrlimit(resource).maximum.map_or(wanted, |hard| hard.min(wanted));
     Limits {
         open_files: limits.open_files.or(Some(allowed(Resource::Nofile, OPEN_FILES))),
-        processes: limits.processes.or(Some(allowed(Resource::Nproc, processes()))),
+        processes: limits.processes.into_iter().chain([allowed(Resource::Nproc, processes())]).min(),
         ..limits.clone()
     }
 }

@@ -138,7 +138,8 @@ fn limits(container: &Container) -> Limits {
         return container.limits.clone();
     }
     let share_mib = share::memory_bytes().map(|bytes| bytes >> 20);
-    Limits { memory_mib: container.limits.memory_mib.or(share_mib), ..share::with_defaults(&container.limits) }
+    let limits = share::with_defaults(&container.limits);
+    Limits { memory_mib: limits.memory_mib.into_iter().chain(share_mib).min(), ..limits }
 }
 
 fn settings(settings: &ContainerSettings) -> HostConfig {
