@@ -9,6 +9,7 @@ use crate::blocking;
 use crate::clock::now;
 use crate::error::{error, io_error};
 use crate::provider::Providers;
+use crate::sandbox::Links;
 use regrow_control::features::data::verdict::{Content, FoundData, Marking, identify, judge};
 use regrow_model::data::{DataCheck, DataKind, DataLocation, Dataset, ExpectedData};
 use regrow_model::observed::{WorldError, WorldErrorKind};
@@ -146,9 +147,11 @@ impl LocalData<'_> {
         let instance = check.instance.clone();
         let location = location.clone();
         let expected = expected.clone();
-        let is_sandboxed = check.workload.sandbox().is_some() && check.workload.image().is_none();
+        let links = Links::of(&check.workload);
         blocking(move || {
-            if is_sandboxed && let BackingFiles::Path(path) = &storage {
+            if links == Links::OfRoot
+                && let BackingFiles::Path(path) = &storage
+            {
                 crate::sandbox::trusted_path(path)?;
             }
             let is_first_start = !slot.path().exists();
@@ -183,7 +186,8 @@ fn mark(
         BackingFiles::Path(path) if can_mark => path,
         _ => return Ok(next(found.marking)),
     };
-    let source = match marker::update(path, next) {
+    let pinned = Links::of(&check.workload).pin(path);
+    let source = match pinned.and_then(|data| marker::update(data.path(), next)) {
         Ok(dataset) => return Ok(dataset),
         Err(source) => source,
     };

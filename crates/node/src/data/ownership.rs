@@ -2,6 +2,7 @@
 
 use crate::error::{error, io_error};
 use crate::release::Release;
+use crate::sandbox::Links;
 use crate::walk;
 use regrow_control::features::data::verdict::Content;
 use regrow_model::Workload;
@@ -21,25 +22,33 @@ const JOURNAL_SUFFIXES: [&str; 3] = ["-journal", "-shm", "-wal"];
 pub(super) struct Owner {
     pub(super) user: Uid,
     group: Option<Gid>,
+    links: Links,
 }
 
 impl Owner {
     pub(super) fn of(workload: &Workload) -> Result<Owner, WorldError> {
+        let links = Links::of(workload);
         match workload {
-            Workload::Process(process) if let Some(sandbox) = &process.sandbox => {
-                Ok(Owner { user: Uid::from_raw(sandbox.user_id()), group: Some(Gid::from_raw(sandbox.app_id())) })
-            }
+            Workload::Process(process) if let Some(sandbox) = &process.sandbox => Ok(Owner {
+                user: Uid::from_raw(sandbox.user_id()),
+                group: Some(Gid::from_raw(sandbox.app_id())),
+                links,
+            }),
             Workload::Process(process) => {
-                let Some(name) = &process.user else { return Ok(Owner { user: geteuid(), group: None }) };
+                let Some(name) = &process.user else { return Ok(Owner { user: geteuid(), group: None, links }) };
                 let user = crate::owner::user(name)?;
-                Ok(Owner { user: Uid::from_raw(user.uid.as_raw()), group: Some(Gid::from_raw(user.gid.as_raw())) })
+                Ok(Owner {
+                    user: Uid::from_raw(user.uid.as_raw()),
+                    group: Some(Gid::from_raw(user.gid.as_raw())),
+                    links,
+                })
             }
             // Names of users have a meaning only inside a container.
             Workload::Docker(container) => {
                 let parts = container.user.as_deref().unwrap_or_default().split(':');
                 let mut ids = parts.map(|id| id.parse().ok().filter(|id| *id != u32::MAX));
                 let user = ids.next().flatten().map_or(Uid::ROOT, Uid::from_raw);
-                Ok(Owner { user, group: ids.next().flatten().map(Gid::from_raw) })
+                Ok(Owner { user, group: ids.next().flatten().map(Gid::from_raw), links })
             }
         }
     }
@@ -47,14 +56,23 @@ impl Owner {
     /// Becomes the owner of one file or folder.
     pub(super) fn take(self, path: &Path) -> io::Result<()> {
         if self.needs_permissions() {
-            chown(path, Some(self.user), self.group)?;
+            chown(self.links.pin(path)?.path(), Some(self.user), self.group)?;
         }
         Ok(())
+    }
+
+    /// The same, but for a link it changes the link itself.
+    fn take_entry(self, path: &Path) -> io::Result<()> {
+        let (folder, name) = path.parent().zip(path.file_name()).ok_or(io::ErrorKind::InvalidInput)?;
+        let folder = self.links.pin(folder)?;
+        Ok(chownat(CWD, folder.path().join(name), Some(self.user), self.group, AtFlags::SYMLINK_NOFOLLOW)?)
     }
 
     /// Gets the permission to create files in a folder, as SQLite does for its journal. The sticky bit protects the others' files.
     pub(super) fn admit_to(self, folder: &Path) -> io::Result<()> {
         if self.needs_permissions() {
+            let pinned = self.links.pin(folder)?;
+            let folder = pinned.path();
             chown(folder, None, self.group)?;
             chmod(folder, Mode::from_raw_mode(stat(folder)?.st_mode) | Mode::RWXG | Mode::SVTX)?;
         }
@@ -68,7 +86,7 @@ impl Owner {
 
     /// The top comes last, so that an interrupted change is not taken for a complete one.
     fn take_all_of(self, previous: Uid, top: &Path) -> io::Result<()> {
-        let _ = walk::below(top, |entry| {
+        let _ = walk::below(self.links.pin(top)?.path(), |entry| {
             if entry.stat.st_uid == previous.as_raw() {
                 chownat(entry.parent, entry.name, Some(self.user), self.group, AtFlags::SYMLINK_NOFOLLOW)?;
             }
@@ -77,7 +95,7 @@ impl Owner {
         for suffix in JOURNAL_SUFFIXES.iter().filter(|_| top.is_file()) {
             let journal = format!("{}{suffix}", top.display());
             if lstat(&journal).is_ok_and(|file| file.st_uid == previous.as_raw()) {
-                chownat(CWD, &journal, Some(self.user), self.group, AtFlags::SYMLINK_NOFOLLOW)?;
+                self.take_entry(journal.as_ref())?;
             }
         }
         if stat(top)?.st_uid == previous.as_raw() { self.take(top) } else { Ok(()) }

@@ -8,12 +8,14 @@
 mod error;
 mod etc;
 mod layer;
+mod links;
 mod mount;
 mod root;
 pub(crate) mod share;
 mod trusted_path;
 
 pub use layer::Layer;
+pub use links::{Links, PinnedPath};
 pub(crate) use trusted_path::trusted_path;
 
 use error::{SandboxError, cannot};

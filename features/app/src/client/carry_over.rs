@@ -8,7 +8,7 @@ use super::folder::{create_shared, stamp};
 use crate::decide::carry_over::{CarryOver, FileState, WrittenFiles, decide};
 use regrow_model::Digest;
 use regrow_node::release::Stamp;
-use regrow_node::sandbox::Layer;
+use regrow_node::sandbox::{Layer, Links};
 use regrow_sys::file::{if_exists, sync_folder_of};
 use regrow_text::shell::quoted;
 use rustix::fs::{CWD, FileType, RenameFlags, renameat_with};
@@ -102,7 +102,9 @@ impl WrittenPath<'_> {
             return Ok(());
         }
         self.remove_unused_link().map_err(failed)?;
-        self.in_shared.parent().map(create_shared).transpose().map_err(failed)?;
+        let is_in_sandbox = self.root != self.folder.tree(self.tree);
+        let links = if is_in_sandbox { Links::OfRoot } else { Links::Any };
+        self.in_shared.parent().map(|parent| create_shared(parent, links)).transpose().map_err(failed)?;
         let existing = Listing::of(&self.in_shared).map_err(failed)?;
         let written = self.inspect(&existing).map_err(failed)?;
         match decide(written) {
@@ -115,7 +117,7 @@ impl WrittenPath<'_> {
                 Ok(())
             }
             // The folders below a mounted overlay must not change.
-            CarryOver::MoveFolder if self.root != self.folder.tree(self.tree) => {
+            CarryOver::MoveFolder if is_in_sandbox => {
                 Err(CarryOverError::InSandbox { from: self.in_tree.clone(), to: self.in_shared.clone() })
             }
             CarryOver::MoveFolder => self.move_folder(&existing.folders).map_err(failed),
@@ -166,7 +168,7 @@ impl WrittenPath<'_> {
         self.folder.write_stamps(self.tree, &stamps)?;
 
         tracing::info!("moved {} to {}", self.in_tree.display(), self.in_shared.display());
-        empty_folders.iter().try_for_each(|folder| create_shared(folder))
+        empty_folders.iter().try_for_each(|folder| create_shared(folder, Links::Any))
     }
 
     fn exchange_with_link(&self) -> io::Result<()> {

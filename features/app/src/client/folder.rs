@@ -15,7 +15,7 @@ use super::{FileError, cannot};
 use regrow_model::app::{Tree, TreeEntry};
 use regrow_model::{Digest, desired};
 use regrow_node::release::{DECRYPTED_MODE, Stamp, Stamps};
-use regrow_node::sandbox::Layer;
+use regrow_node::sandbox::{Layer, Links};
 use regrow_node::{durable, owner};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, DirBuilder, File, Permissions};
@@ -204,8 +204,9 @@ impl DeployFolder<'_> {
         if tree.has_other_users {
             self.folder.set_permissions(Permissions::from_mode(self.folder.metadata()?.mode() | 0o011))?;
         }
+        let links = if tree.owner.is_some() { Links::OfRoot } else { Links::Any };
         let mut shared = tree.shared_folders.iter().map(String::as_str).chain([""]);
-        shared.try_for_each(|folder| create_shared(&self.shared(folder)))
+        shared.try_for_each(|folder| create_shared(&self.shared(folder), links))
     }
 
     pub(crate) fn tree(&self, id: Digest) -> PathBuf {
@@ -323,16 +324,20 @@ fn create_folders(path: &Path) -> io::Result<()> {
 }
 
 /// A new folder inside an app's data belongs to the owner of that data.
-pub(super) fn create_shared(path: &Path) -> io::Result<()> {
+pub(super) fn create_shared(path: &Path, links: Links) -> io::Result<()> {
     let missing: Vec<&Path> = path.ancestors().take_while(|folder| !folder.exists()).collect();
     let Some(existing) = missing.last().and_then(|top| top.parent()) else { return Ok(()) };
     let above = existing.metadata()?;
-    create_folders(path)?;
-    let is_of_root = path.metadata()?.uid() == 0;
-    if !is_of_root || above.uid() == 0 {
-        return Ok(());
+    links.create_folder(path)?;
+    let changes_owner = path.metadata()?.uid() == 0 && above.uid() != 0;
+    for folder in missing {
+        let folder = links.pin(folder)?;
+        fs::set_permissions(folder.path(), Permissions::from_mode(0o755))?;
+        if changes_owner {
+            std::os::unix::fs::chown(folder.path(), Some(above.uid()), Some(above.gid()))?;
+        }
     }
-    missing.iter().try_for_each(|folder| std::os::unix::fs::lchown(folder, Some(above.uid()), Some(above.gid())))
+    Ok(())
 }
 
 fn rename(from: &Path, to: &Path) -> io::Result<()> {

@@ -39,7 +39,9 @@ pub(super) async fn of_tree(folder: String) -> Result<Vec<(BuiltImage, PathBuf)>
     let all = pipe::blocking(move || {
         let files = std::fs::read_dir(folder).into_iter().flatten().flatten();
         let files = files.filter(|file| BuiltImage::is_file(&file.file_name().to_string_lossy()));
+        // A link could name any file of the node.
         files
+            .filter(|file| !file.path().is_symlink() && !file.path().with_extension("").is_symlink())
             .map(|file| Ok((serde_json::from_slice(&std::fs::read(file.path())?)?, file.path().with_extension(""))))
             .collect()
     });
