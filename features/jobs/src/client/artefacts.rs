@@ -16,11 +16,23 @@ use std::io::{self, Read};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
-/// Why a file is not kept that would show a secret to whoever may see the run.
-const SECRET: &str = "there is a secret in it";
-
 /// The folder in a try's own.
 const FOLDER: &str = "artefacts";
+
+/// Why a file is not kept.
+#[derive(Debug, thiserror::Error)]
+enum ArtefactError {
+    #[error("there is a secret in it")]
+    Secret,
+    #[error("it is no file")]
+    NoFile,
+    #[error("it belongs to another user")]
+    OtherOwner,
+    #[error("there are {room} bytes of room left of half of the job's `output_mib`")]
+    TooLarge { room: u64 },
+    #[error("{}", regrow_sys::error::reason(.0))]
+    Unreadable(#[from] io::Error),
+}
 
 impl Try<'_> {
     /// Where the programs of the try may leave files.
@@ -42,8 +54,8 @@ impl Try<'_> {
             let (path, mask) = (root.join(&name), self.sink.mask());
             let has_secret = mask.is_in(name.as_bytes());
             let bytes = regrow_node::blocking(move || read(&path, owner, room, &mask)).await;
-            match bytes.unwrap_or_else(|error| Err(error.text)) {
-                Ok(_) if has_secret => self.not_kept(&format!("the artefact {name} is not kept: {SECRET}")).await,
+            let bytes = bytes.unwrap_or_else(|error| Err(io::Error::other(error.text).into()));
+            match if has_secret { Err(ArtefactError::Secret) } else { bytes } {
                 Ok(bytes) => {
                     room -= bytes.len() as u64;
                     self.tell_artefact(&name, &bytes).await;
@@ -99,26 +111,24 @@ fn names(root: &Path) -> (BTreeSet<String>, bool) {
 }
 
 /// A regular file of so many bytes at most, without any of the secrets.
-fn read(path: &Path, owner: Option<u32>, room: u64, mask: &Mask) -> Result<Vec<u8>, String> {
+fn read(path: &Path, owner: Option<u32>, room: u64, mask: &Mask) -> Result<Vec<u8>, ArtefactError> {
     let flags = (rustix::fs::OFlags::NOFOLLOW | rustix::fs::OFlags::NONBLOCK).bits();
-    let said = |error: io::Error| regrow_sys::error::reason(&error);
-    let open = || File::options().read(true).custom_flags(flags.cast_signed()).open(path);
-    let file = open().map_err(said)?;
-    let metadata = file.metadata().map_err(said)?;
+    let file = File::options().read(true).custom_flags(flags.cast_signed()).open(path)?;
+    let metadata = file.metadata()?;
     if !metadata.is_file() {
-        return Err("it is no file".to_owned());
+        return Err(ArtefactError::NoFile);
     }
     // Another process of a sandboxed app can have replaced a folder by a link since the listing.
     if owner.is_some_and(|owner| owner != metadata.uid()) {
-        return Err("it belongs to another user".to_owned());
+        return Err(ArtefactError::OtherOwner);
     }
     let mut bytes = Vec::new();
-    file.take(room + 1).read_to_end(&mut bytes).map_err(said)?;
+    file.take(room + 1).read_to_end(&mut bytes)?;
     if bytes.len() as u64 > room {
-        return Err(format!("there are {room} bytes of room left of half of the job's `output_mib`"));
+        return Err(ArtefactError::TooLarge { room });
     }
     if mask.is_in(&bytes) {
-        return Err(SECRET.to_owned());
+        return Err(ArtefactError::Secret);
     }
     Ok(bytes)
 }
