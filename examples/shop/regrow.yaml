@@ -1,15 +1,15 @@
 app: shop
+sandbox: true
 environment:
   DATABASE_URL: "postgres://shop:${secret.shop-db}@${service.db}/postgres"
 release: [python, manage.py, migrate]
 groups:
   web:
     command: [gunicorn, shop.wsgi, --bind, "${ADDRESS}:${PORT}"]
-    user: www-data
     size: 3
     check: /up
     domain: shop.example.com
-  worker: {command: [python, -m, shop.worker], user: www-data}
+  worker: {command: [python, -m, shop.worker]}
   db:
     command: [sh, postgres.sh]
     user: postgres
