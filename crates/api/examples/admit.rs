@@ -38,6 +38,7 @@ async fn main() {
         kinds: Vec::new(),
         secrets: Default::default(),
         shells: Vec::new(),
+        deploys: Default::default(),
     };
     let (seal, created) = (Seal::of(TOKEN), Time(0));
     let token = Token {

@@ -1,5 +1,6 @@
 //! Who may enter: the records of tokens, `/regrow/access/token/<id>`.
 
+use crate::app::Privileges;
 use crate::{Digest, Kind, Name, Time};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use std::collections::BTreeMap;
@@ -134,7 +135,17 @@ pub struct Scope {
 
 impl Scope {
     /// The kinds that can be narrowed to names.
-    const BY_NAME: [Kind; 2] = [Kind::Job, Kind::Service];
+    const BY_NAME: [Kind; 3] = [Kind::Job, Kind::Service, Kind::Deploy];
+
+    /// The scope of one app, by the name of its records.
+    pub fn of_app(app: &Name) -> Scope {
+        Scope { kind: Kind::Deploy, names: Some(app.to_string()) }
+    }
+
+    /// The app that it names.
+    pub fn app(&self) -> Option<&str> {
+        self.names.as_deref().filter(|_| self.kind == Kind::Deploy)
+    }
 
     /// Whether it is narrowed to names, and this is one of them.
     pub fn names(&self, kind: Kind, name: &str) -> bool {
@@ -164,7 +175,7 @@ impl FromStr for Scope {
         let kind = kind.ok_or_else(|| format!("`{word}` is not a kind: use one of {}", known()))?;
         match names {
             Some(_) if !Scope::BY_NAME.contains(&kind) => {
-                Err("only jobs and services can be chosen by name".to_owned())
+                Err("only apps, jobs and services can be chosen by name".to_owned())
             }
             Some(names) if !crate::secret::is_pattern(names) => {
                 Err(format!("write the name of a {word}, or its start and `*`"))
@@ -204,12 +215,50 @@ pub struct Grant {
     /// The groups in which an operator may run commands, as patterns too.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub shells: Vec<String>,
+    /// The apps that it may deploy whatever its role is, each with the privileges that its spec may use.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub deploys: BTreeMap<Name, Privileges>,
 }
 
 impl Grant {
     /// A role that is not narrowed.
     pub fn whole(role: Role) -> Grant {
-        Grant { role, prefixes: Vec::new(), kinds: Vec::new(), secrets: Vec::new(), shells: Vec::new() }
+        Grant {
+            role,
+            prefixes: Vec::new(),
+            kinds: Vec::new(),
+            secrets: Vec::new(),
+            shells: Vec::new(),
+            deploys: BTreeMap::new(),
+        }
+    }
+
+    /// The apps that it is narrowed to.
+    pub fn apps(&self) -> impl Iterator<Item = &str> {
+        self.kinds.iter().filter_map(Scope::app)
+    }
+
+    /// As `operator of keys under app/ and of group, job`.
+    fn describe_role(&self) -> String {
+        let mut targets = Vec::new();
+        if !self.prefixes.is_empty() {
+            targets.push(format!(" of keys under {}", self.prefixes.join(", ")));
+        }
+        if !self.kinds.is_empty() {
+            let kinds: Vec<String> = self.kinds.iter().map(Scope::to_string).collect();
+            targets.push(format!(" of {}", kinds.join(", ")));
+        }
+        format!("{}{}", self.role, targets.join(" and"))
+    }
+
+    /// As `deployer of shop [ports]`, and `viewer of blog`.
+    fn describe_apps(&self) -> impl Iterator<Item = String> {
+        let deployed = self.deploys.iter().map(|(app, privileges)| {
+            let allowed = Vec::from_iter(privileges.iter().map(ToString::to_string)).join(" ");
+            if allowed.is_empty() { format!("deployer of {app}") } else { format!("deployer of {app} [{allowed}]") }
+        });
+        let viewed = self.apps().filter(|app| !self.deploys.keys().any(|deployed| deployed.as_str() == *app));
+        deployed.chain(viewed.map(|app| format!("viewer of {app}")))
     }
 
     /// Whether it is narrowed.
@@ -221,16 +270,9 @@ impl Grant {
 /// As people read it: `operator of keys under app/ and of group, job`.
 impl fmt::Display for Grant {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.role.as_str())?;
-        let mut word = " of";
-        if !self.prefixes.is_empty() {
-            write!(f, "{word} keys under {}", self.prefixes.join(", "))?;
-            word = " and of";
-        }
-        if !self.kinds.is_empty() {
-            let kinds: Vec<String> = self.kinds.iter().map(Scope::to_string).collect();
-            write!(f, "{word} {}", kinds.join(", "))?;
-        }
+        let role = self.apps().next().is_none().then(|| self.describe_role());
+        let parts: Vec<String> = role.into_iter().chain(self.describe_apps()).collect();
+        f.write_str(&parts.join(", "))?;
         if !self.secrets.is_empty() {
             write!(f, " with the secrets {}", self.secrets.join(", "))?;
         }
@@ -417,6 +459,7 @@ mod tests {
                 kinds: vec![Kind::Group.into(), "job/deploy-*".parse().expect("a scope")],
                 secrets: Default::default(),
                 shells: Vec::new(),
+                deploys: Default::default(),
             },
             note: "ci".into(),
             created: Time(7),

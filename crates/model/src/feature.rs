@@ -86,10 +86,12 @@ pub enum Feature {
     AppSettings,
     /// `sandbox` of an app, a group or a job.
     Sandbox,
+    /// Tokens and logins for single apps, and `previews.allow`.
+    AppPermissions,
 }
 
 impl Feature {
-    const ALL: [Feature; 38] = [
+    const ALL: [Feature; 39] = [
         Feature::CheckHeaders,
         Feature::CheckUser,
         Feature::NodeGoal,
@@ -128,6 +130,7 @@ impl Feature {
         Feature::ScriptAssets,
         Feature::AppSettings,
         Feature::Sandbox,
+        Feature::AppPermissions,
     ];
 
     /// Its name in records and messages.
@@ -159,6 +162,7 @@ impl Feature {
             Feature::ScriptAssets => "scripts.assets",
             Feature::AppSettings => "edition 2, env, domain, scale",
             Feature::Sandbox => "sandbox",
+            Feature::AppPermissions => "permissions for one app",
             Feature::Decrypt => "deploy.decrypt",
             Feature::BudgetScope => "governor.budget.scope",
             Feature::CommitArchive => "commit archive",
@@ -212,6 +216,7 @@ impl Feature {
             | Feature::ScriptAssets
             | Feature::AppSettings
             | Feature::Sandbox
+            | Feature::AppPermissions
             | Feature::LogOptions
             | Feature::ContainerSettings
             | Feature::StoreReplace => node.features.contains(self.as_str()),
@@ -240,6 +245,7 @@ impl Feature {
                     cluster.scripts.values().any(|folder| !folder.assets.is_default()).then_some(Feature::ScriptAssets),
                     announces.then_some(Feature::DeployTopic),
                     cluster.access.has_options().then_some(Feature::LoginOptions),
+                    cluster.access.has_apps().then_some(Feature::AppPermissions),
                     cluster.logs.values().any(spec::LogTarget::has_options).then_some(Feature::LogOptions),
                     cluster.notify.values().any(spec::NotifyTarget::has_on_call_keys).then_some(Feature::OnCall),
                 ];
@@ -282,6 +288,7 @@ impl Feature {
         let used = [
             (!deploy.source.is_git()).then_some(Feature::Uploads),
             spec.decrypt.as_ref().map(|_| Feature::Decrypt),
+            spec.previews.iter().any(|previews| previews.allow.is_some()).then_some(Feature::AppPermissions),
             (spec.build || spec.tag.is_some() || spec.previews.is_some()).then_some(Feature::Previews),
             (spec.copy.is_some() || !spec.domain.is_empty() || !spec.environment.is_empty()).then_some(Feature::Copies),
         ];

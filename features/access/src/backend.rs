@@ -148,7 +148,7 @@ impl LoginsApi {
                 }
             }
             people.extend(latest.into_iter().map(|((name, subject), groups)| {
-                Person { subject, ..Person::of_claims(&name, &groups) }.with_roles(&oidc.groups)
+                Person { subject, ..Person::of_claims(&name, &groups) }.with_roles(&oidc.groups).with_apps(&oidc.apps)
             }));
         }
         Ok(people)
@@ -203,7 +203,7 @@ impl LoginsApi {
 
 fn grant(person: &Person) -> Result<Grant, AgentError> {
     let groups: Vec<&str> = person.groups.iter().map(|group| group.name.as_str()).collect();
-    person.role.map(Grant::whole).ok_or_else(|| {
+    person.grant().ok_or_else(|| {
         AgentError::Refused(match person.disabled {
             true => format!("the account of {} is disabled", person.name),
             false => format!(

@@ -30,7 +30,13 @@ impl Tokens {
         let secret = regrow_client::keys::token().map_err(|failure| AgentError::Unavailable(failure.message))?;
         let id =
             Name::new(&format!("login-{:.16}", Digest::of([secret.as_bytes()]).to_string())).expect("hex digits fit");
-        let mut session = Session { token: secret, name: login.caller(), role: grant.role, expires };
+        let mut session = Session {
+            token: secret,
+            name: login.caller(),
+            role: grant.role,
+            permissions: Some(grant.to_string()),
+            expires,
+        };
         let token = Token {
             seal: Seal::of(&session.token),
             grant,

@@ -6,7 +6,7 @@ use crate::client::Directory;
 use regrow_agent::background::{Task, Ticker};
 use regrow_api::AgentError;
 use regrow_control::access::Person;
-use regrow_model::access::{Grant, Login, Role, Token};
+use regrow_model::access::{Grant, Login, Token};
 use regrow_node::clock::now;
 use std::sync::Arc;
 use std::time::Instant;
@@ -32,15 +32,11 @@ async fn run(logins: Arc<LoginsApi>, mut ticker: Ticker) {
 async fn check_all(logins: &LoginsApi) -> Result<(), AgentError> {
     let (mut directory, mut result) = (None, Ok(()));
     for TokenRecord { id, token, revision } in logins.tokens.sessions().await? {
-        match role(logins, &token, &mut directory).await {
-            Ok(Some(role)) if role == token.grant.role => {}
-            Ok(Some(role)) => {
-                tracing::info!("{} has the role {role} now", token.created_by);
-                logins
-                    .tokens
-                    .write(&id, &Token { grant: Grant::whole(role), ..token }, revision)
-                    .await
-                    .map_err(unavailable)?;
+        match grant(logins, &token, &mut directory).await {
+            Ok(Some(grant)) if grant == token.grant => {}
+            Ok(Some(grant)) => {
+                tracing::info!("{} has the role {grant} now", token.created_by);
+                logins.tokens.write(&id, &Token { grant, ..token }, revision).await.map_err(unavailable)?;
             }
             Ok(None) => {
                 tracing::info!("a login of {} has ended", token.created_by);
@@ -52,21 +48,21 @@ async fn check_all(logins: &LoginsApi) -> Result<(), AgentError> {
     result
 }
 
-/// The role that a session should have now. `directory`: the connection of this round, once one was needed.
-async fn role(
+/// The permissions that a session should have now. `directory`: the connection of this round, once one was needed.
+async fn grant(
     logins: &LoginsApi,
     token: &Token,
     directory: &mut Option<Result<Directory, AgentError>>,
-) -> Result<Option<Role>, AgentError> {
+) -> Result<Option<Grant>, AgentError> {
     let (access, _) = logins.settings().await?;
     let is_valid = token.revoked.is_none() && token.expires.is_some_and(|expires| expires > now());
     Ok(match token.login.as_ref().filter(|_| is_valid) {
         None => None,
         // The guard ends it with its token.
-        Some(Login::Token { .. }) => Some(token.grant.role),
-        Some(Login::Oidc { name, groups, .. }) => {
-            access.oidc.and_then(|oidc| Person::of_claims(name, groups).with_roles(&oidc.groups).role)
-        }
+        Some(Login::Token { .. }) => Some(token.grant.clone()),
+        Some(Login::Oidc { name, groups, .. }) => access
+            .oidc
+            .and_then(|oidc| Person::of_claims(name, groups).with_roles(&oidc.groups).with_apps(&oidc.apps).grant()),
         Some(Login::Ldap { .. }) if access.ldap.is_none() => None,
         Some(Login::Ldap { name, account, dn }) => {
             let mut connection = match directory.take() {
@@ -77,7 +73,7 @@ async fn role(
             // After an error, the next person gets a new connection.
             let person = connection.same_person(account, dn).await.map_err(AgentError::Unavailable)?;
             *directory = Some(Ok(connection));
-            person.filter(|person| person.name == *name).and_then(|person| person.role)
+            person.filter(|person| person.name == *name).and_then(|person| person.grant())
         }
     })
 }

@@ -78,6 +78,7 @@ async fn roles() {
                 kinds: vec![Kind::Job.into()],
                 secrets: Default::default(),
                 shells: Vec::new(),
+                deploys: Default::default(),
             },
         ),
         (
@@ -88,6 +89,7 @@ async fn roles() {
                 kinds: vec![Kind::Group.into()],
                 secrets: Default::default(),
                 shells: Vec::new(),
+                deploys: Default::default(),
             },
         ),
     ];

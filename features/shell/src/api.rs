@@ -7,21 +7,24 @@ use axum::body::Body;
 use axum::extract::{Path, State};
 use axum::routing::put;
 use futures_util::{StreamExt, TryStreamExt, stream};
+use regrow_agent::api::app_access::Deployer;
 use regrow_agent::{Agent, other_agents, task};
 use regrow_api::AgentError;
 use regrow_api::access::{Outcome, RequestContext, Target};
 use regrow_api::mount::{Api, Permission, name, usage};
 use regrow_api::wire::Refusal;
-use regrow_control::access::Asked;
+use regrow_control::access::{Access, Asked};
 use regrow_control::features::group::one_off::{OneOff, OneOffError};
-use regrow_model::Name;
+use regrow_model::app::App;
 use regrow_model::feature::Feature;
+use regrow_model::{Kind, Name, Ref};
 use std::io;
 use tokio::sync::Semaphore;
 
 pub(crate) const SHELLS: &str = "/api/shells";
 
-const PERMISSIONS: &[Permission] = &[("/api/shells/*", |_| Asked::Shell(None))];
+const PERMISSIONS: &[Permission] =
+    &[("/api/shells/*", |_| Asked::App { access: Access::Write, name: None, otherwise: &Asked::Shell(None) })];
 
 /// Commands that one node runs at a time.
 const SESSIONS_MAX: usize = 256;
@@ -39,7 +42,7 @@ async fn open(
     body: Body,
 ) -> Result<Body, Refusal> {
     let group = name(&group)?;
-    context.may(&Asked::Shell(Some(group.as_str())), "shell", || Target::Named(format!("group/{group}")))?;
+    may_open(&agent, &context, &group).await?;
     let caller = context.caller().clone();
     let parts = body.into_data_stream().map_err(io::Error::other);
     let mut frames = Frames::new(parts.take_until(async move { drop(caller.ended().await) }));
@@ -64,6 +67,21 @@ async fn open(
     let outcome = response.as_ref().map_or_else(|why| Outcome::Failed(why.to_string()), |_| Outcome::Done(None));
     context.record("shell", what, outcome);
     Ok(response?)
+}
+
+/// The deployer of an app needs no permission for its shells, because a release could run the same commands.
+async fn may_open(agent: &Agent, context: &RequestContext, group: &Name) -> Result<(), Refusal> {
+    let asked = Asked::Shell(Some(group.as_str()));
+    if context.caller().may(&asked).is_ok() {
+        return Ok(());
+    }
+    let object = Ref::new(Kind::Group, group);
+    let owner =
+        agent.report(move |snapshot| App::owning(&snapshot.view, &object).map(|app| (app.name.clone(), app.secrets())));
+    match owner.await?.filter(|(app, _)| context.caller().privileges_in(app).is_some()) {
+        Some((app, secrets)) => Deployer::of(agent, context, &app).await?.may_use(&secrets),
+        None => Ok(context.may(&asked, "shell", || Target::Named(format!("group/{group}"))).map(drop)?),
+    }
 }
 
 async fn place(agent: &Agent, group: &Name, start: &Start) -> Result<OneOff, AgentError> {

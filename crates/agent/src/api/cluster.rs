@@ -27,6 +27,7 @@
 //!
 //! A refusal is a [`Refusal`] with the HTTP status of its kind.
 
+use super::app_access::{self, AppObjects, may_read};
 use crate::Agent;
 use axum::body::Bytes;
 use axum::extract::{Path, Query, State};
@@ -60,7 +61,7 @@ pub(crate) type Changed = Result<(Extension<CauseId>, Json<Applied>), Refusal>;
 
 const PERMISSIONS: &[Permission] = &[
     ("/api/health", |_| Asked::Health),
-    ("/api/status", |_| Asked::Overview(Kind::Cluster)),
+    ("/api/status", |_| Asked::viewer_or(&Asked::Overview(Kind::Cluster))),
     ("/api/services", |_| Asked::SomeOverview(Kind::Service)),
     ("/api/hosts", |_| Asked::Objects(Access::Read, Kind::Node)),
     ("/api/usage", |_| Asked::Overview(Kind::Cluster)),
@@ -72,12 +73,20 @@ const PERMISSIONS: &[Permission] = &[
     ("/api/halt", |request| Asked::Objects(request.access(), Kind::Cluster)),
     ("/api/store/members/*", |_| Asked::Maintenance("change the members of the store")),
     ("/api/store/members/plan", |_| Asked::Store),
-    ("/api/groups/*", |request| Asked::Objects(request.access(), Kind::Group)),
+    ("/api/groups/*", |request| match request.access() {
+        Access::Read if request.path.ends_with("/logs") => Asked::viewer_or(&Asked::Objects(Access::Read, Kind::Group)),
+        access => Asked::Objects(access, Kind::Group),
+    }),
     ("/api/nodes/*", |request| Asked::Objects(request.access(), Kind::Node)),
-    ("/api/instances/*", |request| Asked::Objects(request.access(), Kind::Instance)),
+    ("/api/instances/*", |request| match request.access() {
+        Access::Read if request.path.ends_with("/logs") => {
+            Asked::viewer_or(&Asked::Objects(Access::Read, Kind::Instance))
+        }
+        access => Asked::Objects(access, Kind::Instance),
+    }),
     ("/api/templates/*", |request| Asked::Objects(request.access(), Kind::Template)),
     ("/api/explain/*", explained),
-    ("/api/events", |request| Asked::SomeObjects(Access::Read, filtered(request).unwrap_or(Kind::Cluster))),
+    ("/api/events", |request| one_object(filtered(request).unwrap_or(Kind::Cluster))),
 ];
 
 /// By the kind in `/api/explain/{kind}/{name}`. One that is not written plainly, as `%67roup`, is for administrators: the
@@ -85,8 +94,20 @@ const PERMISSIONS: &[Permission] = &[
 fn explained(request: RequestLine<'_>) -> Asked<'static> {
     let word = request.path.strip_prefix("/api/explain/").and_then(|rest| rest.split('/').next());
     match word.and_then(kind) {
-        Some(kind) => Asked::SomeObjects(Access::Read, kind),
+        Some(kind) => one_object(kind),
         None => Asked::Maintenance("explain an object of an unknown kind"),
+    }
+}
+
+/// The viewers of an app read the objects that serve it.
+fn one_object(kind: Kind) -> Asked<'static> {
+    match kind {
+        Kind::Deploy => Asked::viewer_or(&Asked::SomeObjects(Access::Read, Kind::Deploy)),
+        Kind::Group => Asked::viewer_or(&Asked::SomeObjects(Access::Read, Kind::Group)),
+        Kind::Instance => Asked::viewer_or(&Asked::SomeObjects(Access::Read, Kind::Instance)),
+        Kind::Route => Asked::viewer_or(&Asked::SomeObjects(Access::Read, Kind::Route)),
+        Kind::Service => Asked::viewer_or(&Asked::SomeObjects(Access::Read, Kind::Service)),
+        other => Asked::SomeObjects(Access::Read, other),
     }
 }
 
@@ -152,7 +173,12 @@ async fn status(
     context: Extension<RequestContext>,
     headers: HeaderMap,
 ) -> Answered<Status> {
-    let status = as_seen_by(agent.status().await?, context.caller());
+    let apps = context.caller().apps();
+    let status = if apps.is_empty() {
+        as_seen_by(agent.status().await?, context.caller())
+    } else {
+        app_access::status_of(&agent, apps).await?
+    };
     // Commands such as `down` take this for the node on which they run.
     Ok(Json(Status { node: via_worker(&headers).or(status.node), ..status }))
 }
@@ -317,16 +343,18 @@ async fn explain(
     Path((kind, object)): Path<(String, String)>,
 ) -> Answered<Explanation> {
     let object: Ref = format!("{kind}/{object}").parse().map_err(|error| usage(format!("{error}")))?;
-    context.may_object(Access::Read, object.kind, object.name.as_str())?;
+    let own = may_read(&agent, &context, &object).await?;
     let mut explanation = agent.explain(object).await?;
-    hide_other_objects(&mut explanation, context.caller());
+    hide_other_objects(&mut explanation, context.caller(), &own);
     Ok(Json(explanation))
 }
 
 /// Leaves out the events of objects that the caller may not read: they quote the output of programs.
-pub fn hide_other_objects(explanation: &mut Explanation, caller: &Caller) {
+pub fn hide_other_objects(explanation: &mut Explanation, caller: &Caller, own: &AppObjects) {
     if caller.may(&Asked::Objects(Access::Read, Kind::Cluster)).is_err() {
-        explanation.chain.retain(|step| caller.reads(step.object.kind, step.object.name.as_str()));
+        explanation
+            .chain
+            .retain(|step| own.contains(&step.object) || caller.reads(step.object.kind, step.object.name.as_str()));
     }
 }
 
@@ -344,25 +372,31 @@ async fn events(
 ) -> Result<Response, Refusal> {
     if context.caller().may(&Asked::Objects(Access::Read, Kind::Cluster)).is_err() {
         let object: Ref = query.object.as_deref().unwrap_or("").parse().map_err(|error| usage(format!("{error}")))?;
-        context.may_object(Access::Read, object.kind, object.name.as_str())?;
+        may_read(&agent, &context, &object).await?;
     }
     Ok(lines(agent.events(query).await?))
 }
 
 async fn logs(
     State(agent): State<Agent>,
+    context: Extension<RequestContext>,
     Path(id): Path<String>,
     Query(query): Query<LogsQuery>,
 ) -> Result<Response, Refusal> {
-    Ok(lines(agent.logs(OutputOf::Instance(instance(&id)?), query).await?))
+    let id = instance(&id)?;
+    may_read(&agent, &context, &Ref::instance(&id)).await?;
+    Ok(lines(agent.logs(OutputOf::Instance(id), query).await?))
 }
 
 async fn group_logs(
     State(agent): State<Agent>,
+    context: Extension<RequestContext>,
     Path(group): Path<String>,
     Query(query): Query<LogsQuery>,
 ) -> Result<Response, Refusal> {
-    Ok(lines(agent.logs(OutputOf::Group(name(&group)?), query).await?))
+    let group = name(&group)?;
+    may_read(&agent, &context, &Ref::new(Kind::Group, &group)).await?;
+    Ok(lines(agent.logs(OutputOf::Group(group), query).await?))
 }
 
 /// A command whose events name the caller.

@@ -1,5 +1,6 @@
 //! The core's routes. Each module has the types that travel, and a function that returns its [`Api`](regrow_api::mount::Api).
 
+pub mod app_access;
 pub(crate) mod certificates;
 pub mod cluster;
 pub mod data;

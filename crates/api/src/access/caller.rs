@@ -10,8 +10,9 @@ use std::{
 
 use regrow_control::access::{Access, Asked, Identity, Refusal, Visibility, decide};
 use regrow_model::{
-    Kind, Time,
-    access::{Login, Role, Scope, Token},
+    Kind, Name, Time,
+    access::{Grant, Login, Role, Scope, Token},
+    app::Privileges,
 };
 use tokio::{sync::Notify, time::sleep};
 
@@ -98,7 +99,7 @@ impl Caller {
             None => Identity::Token { id: id.to_owned(), grant: token.grant.clone() },
             Some(Login::Token { id, .. }) => Identity::Token { id: id.clone(), grant: token.grant.clone() },
             Some(Login::Ldap { name, .. } | Login::Oidc { name, .. }) => {
-                Identity::Person { name: name.clone(), role: token.grant.role }
+                Identity::Person { name: name.clone(), grant: token.grant.clone() }
             }
         };
         Caller::new(
@@ -135,10 +136,21 @@ impl Caller {
 
     /// The kinds and names that its token is narrowed to.
     pub fn scopes(&self) -> &[Scope] {
-        match &self.identity {
-            Ok(Identity::Token { grant, .. }) => &grant.kinds,
-            _ => &[],
-        }
+        self.grant().map_or(&[], |grant| &grant.kinds)
+    }
+
+    /// The apps that it is narrowed to. Empty: it is not narrowed to apps.
+    pub fn apps(&self) -> Vec<Name> {
+        self.grant().into_iter().flat_map(Grant::apps).filter_map(|app| Name::new(app).ok()).collect()
+    }
+
+    /// Its privileges as a deployer of this one app. `None`: it is no such deployer.
+    pub fn privileges_in(&self, app: &Name) -> Option<&Privileges> {
+        self.grant()?.deploys.get(app)
+    }
+
+    fn grant(&self) -> Option<&Grant> {
+        self.identity()?.grant()
     }
 
     /// The prefixes of keys that its token is narrowed to.
@@ -171,7 +183,7 @@ impl Caller {
 
     /// Whether the token is narrowed to some keys or kinds.
     pub fn is_narrowed(&self) -> bool {
-        matches!(&self.identity, Ok(Identity::Token { grant, .. }) if grant.is_narrowed())
+        self.grant().is_some_and(Grant::is_narrowed)
     }
 
     /// Whether the caller may do this, and which keys are hidden from it.

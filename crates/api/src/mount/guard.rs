@@ -75,9 +75,10 @@ pub(super) async fn check(
             None => refuse(uri, request.headers(), page, why),
         };
     }
+    let is_audited = is_change(&asked);
     request.extensions_mut().insert(context.clone());
     let response = next.run(request).await;
-    if is_change(&asked) {
+    if is_audited {
         let cause = response.extensions().get::<CauseId>().cloned();
         context.record_with_cause(did, what, cause, outcome(&response));
     }
@@ -143,6 +144,7 @@ fn is_change(asked: &Asked<'_>) -> bool {
     match asked {
         Asked::Objects(access, _) | Asked::Credentials(access) | Asked::Leases(access) => *access == Access::Write,
         Asked::Keys(access, _) | Asked::SomeObjects(access, _) | Asked::Object(access, ..) => *access == Access::Write,
+        Asked::App { otherwise, .. } => is_change(otherwise),
         Asked::Members(_) | Asked::Maintenance(_) | Asked::Secret(_) | Asked::Shell(_) | Asked::Signed => true,
         Asked::Health | Asked::Public | Asked::Script(_) | Asked::Store | Asked::Logs => false,
         Asked::Overview(_) | Asked::SomeOverview(_) | Asked::Uplink => false,

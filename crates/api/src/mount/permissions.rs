@@ -9,7 +9,7 @@ use std::sync::Arc;
 ///
 /// A path that ends in `/*` covers the path before it and everything below: `/api/runs/*` covers `/api/runs` and
 /// `/api/runs/{id}/log`. The longest path that covers a request counts.
-pub type Permission = (&'static str, fn(RequestLine<'_>) -> Asked<'static>);
+pub type Permission = (&'static str, fn(RequestLine<'_>) -> Asked<'_>);
 
 /// The part of a request that decides what it asks for.
 #[derive(Clone, Copy, Debug)]
@@ -40,7 +40,7 @@ impl Permissions {
     }
 
     /// The permission that a request needs; `None`: no entry covers it.
-    pub fn asked(&self, request: RequestLine<'_>) -> Option<Asked<'static>> {
+    pub fn asked<'a>(&self, request: RequestLine<'a>) -> Option<Asked<'a>> {
         let covering = self.0.iter().filter(|(path, _)| is_covered(path, request.path));
         covering.max_by_key(|(path, _)| path.len()).map(|(_, asked)| asked(request))
     }

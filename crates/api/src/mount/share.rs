@@ -79,8 +79,11 @@ pub(super) async fn wait(
     unread.hold_response(response, share.replace(None)).await
 }
 
-fn lane(RequestLine { method, path, .. }: RequestLine<'_>, asked: Asked<'_>) -> CostClass {
+fn lane(line: RequestLine<'_>, asked: Asked<'_>) -> CostClass {
+    let RequestLine { method, path, .. } = line;
     match asked {
+        Asked::App { .. } if path.ends_with("/plan") || path.ends_with("/releases") => CostClass::Chosen,
+        Asked::App { otherwise, .. } => lane(line, *otherwise),
         Asked::Logs => CostClass::Chosen,
         Asked::Objects(Access::Read, _) if method == Method::POST => CostClass::Chosen,
         Asked::Objects(Access::Read, _) | Asked::SomeObjects(Access::Read, _) => CostClass::Stored,

@@ -35,6 +35,7 @@ pub fn decide(identity: &Identity, asked: &Asked<'_>) -> Result<Visibility, Refu
         | (Identity::Open | Identity::Owner | Identity::Node { .. }, _) => {
             return Ok(Visibility::Whole);
         }
+        (_, Asked::App { otherwise, .. }) if identity.grant().is_none() => return decide(identity, otherwise),
         (Identity::Worker { .. }, Asked::Uplink) => return Ok(Visibility::Whole),
         (Identity::Worker { .. }, _) => return Err(Refusal::denied(identity, asked, None)),
         (Identity::Anonymous, _) => return Err(Refusal::unauthenticated(asked)),
@@ -52,7 +53,7 @@ pub fn decide(identity: &Identity, asked: &Asked<'_>) -> Result<Visibility, Refu
             return Err(Refusal::denied(identity, asked, None));
         }
         (Identity::Client { role: None, .. }, _) => return Err(Refusal::denied(identity, asked, None)),
-        (Identity::Client { role: Some(role), .. } | Identity::Person { role, .. }, _) => {
+        (Identity::Client { role: Some(role), .. }, _) => {
             narrowed = Grant::whole(*role);
             &narrowed
         }
@@ -61,7 +62,7 @@ pub fn decide(identity: &Identity, asked: &Asked<'_>) -> Result<Visibility, Refu
             return Ok(Visibility::Whole);
         }
         (Identity::RpcKey, _) => return Err(Refusal::denied(identity, asked, None)),
-        (Identity::Token { grant, .. }, _) => grant,
+        (Identity::Token { grant, .. } | Identity::Person { grant, .. }, _) => grant,
     };
     by_grant(grant, asked).map_err(|needed| Refusal::denied(identity, asked, needed))
 }

@@ -1,6 +1,9 @@
 //! The role of a person with a company account, and the reason for it.
 
-use regrow_model::access::Role;
+use regrow_model::Name;
+use regrow_model::access::{Grant, Role, Scope};
+use regrow_model::app::Privileges;
+use regrow_model::spec::AppAccess;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -18,8 +21,14 @@ pub struct Person {
     pub disabled: bool,
     /// Direct groups first, then those that contain them.
     pub groups: Vec<Membership>,
-    /// The highest role of these; `None`: the person cannot log in.
+    /// The highest role of these, which counts for the whole cluster.
     pub role: Option<Role>,
+    /// The single apps that the person may view.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub views: Vec<Name>,
+    /// The single apps that the person may deploy.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub deploys: BTreeMap<Name, Privileges>,
 }
 
 /// A group that a person is in.
@@ -49,6 +58,30 @@ impl Person {
         }
         self.role = self.groups.iter().filter_map(|group| group.role).max().filter(|_| !self.disabled);
         self
+    }
+
+    /// Fills in the apps. `apps`: the spec's key of that name.
+    pub fn with_apps(mut self, apps: &BTreeMap<Name, AppAccess>) -> Person {
+        let is_in =
+            |keys: &[String]| !self.disabled && keys.iter().any(|key| self.groups.iter().any(|group| group.is(key)));
+        for (app, access) in apps {
+            if is_in(&access.deployers) {
+                self.deploys.insert(app.clone(), access.allow.clone());
+            } else if is_in(&access.viewers) {
+                self.views.push(app.clone());
+            }
+        }
+        self
+    }
+
+    /// The permissions of a login. `None`: the person cannot log in.
+    pub fn grant(&self) -> Option<Grant> {
+        let deploys = self.deploys.clone();
+        if let Some(role) = self.role {
+            return Some(Grant { deploys, ..Grant::whole(role) });
+        }
+        let kinds = self.views.iter().chain(deploys.keys()).map(Scope::of_app).collect();
+        Some(Grant { kinds, deploys, ..Grant::whole(Role::Reader) }).filter(Grant::is_narrowed)
     }
 }
 
@@ -119,6 +152,24 @@ mod tests {
         ] {
             let group = Membership { name: name.to_owned(), dn: dn.map(str::to_owned), ..Membership::default() };
             assert_eq!(group.is(key), expect, "{key} {name}");
+        }
+    }
+
+    #[test]
+    fn groups_give_single_apps() {
+        let apps = r#"{"shop": {"deployers": ["a"], "allow": ["ports"]}, "blog": {"viewers": ["a", "b"]}}"#;
+        let apps = serde_json::from_str(apps).expect("apps");
+        let roles = BTreeMap::from([("staff".to_owned(), Role::Reader)]);
+        for (groups, disabled, expected) in [
+            ("a", false, Some("deployer of shop [ports], viewer of blog")),
+            ("a staff", false, Some("reader, deployer of shop [ports]")),
+            ("b", false, Some("viewer of blog")),
+            ("c", false, None),
+            ("a", true, None),
+        ] {
+            let person = Person::of_claims("u", &Vec::from_iter(groups.split(' ').map(str::to_owned)));
+            let grant = Person { disabled, ..person }.with_roles(&roles).with_apps(&apps).grant();
+            assert_eq!(grant.map(|grant| grant.to_string()).as_deref(), expected, "{groups}");
         }
     }
 

@@ -26,8 +26,12 @@ impl Refusal {
 
     /// `needed`: the role that would be enough; `None` if no role alone would do.
     pub(super) fn denied(identity: &Identity, asked: &Asked<'_>, needed: Option<Role>) -> Refusal {
+        if identity.grant().is_some_and(|grant| grant.apps().next().is_some()) {
+            return Refusal::Denied(format!("{identity} may not {}", words_for_apps(asked)));
+        }
         let mut text = format!("{identity} may not {}", words(asked));
         let needs = match (identity, asked, needed) {
+            (_, Asked::App { otherwise, .. }, _) => return Refusal::denied(identity, otherwise, needed),
             (Identity::Worker { .. }, ..) => {
                 "a worker's certificate is only for its own work; use a token (--token-file), or a control node"
                     .to_owned()
@@ -90,12 +94,29 @@ impl Refusal {
     }
 }
 
+/// The request and the reason, for a caller who has only some apps.
+fn words_for_apps(asked: &Asked<'_>) -> String {
+    match asked {
+        Asked::App { access: Access::Read, name: Some(app), .. } => {
+            format!("view the app {app}: this requires `--app {app}`")
+        }
+        Asked::App { access: Access::Write, name: Some(app), .. } => {
+            format!("change the app {app}, or read its files and variables: this requires its deployer")
+        }
+        Asked::Secret(name) => {
+            format!("{}: it is no variable of the app, and requires a token with `--secret {name}`", words(asked))
+        }
+        _ => format!("{}: this is not among the permissions for single apps", words(asked)),
+    }
+}
+
 fn words(asked: &Asked<'_>) -> String {
     let verb = |access| match access {
         Access::Read => "read",
         Access::Write => "change",
     };
     match asked {
+        Asked::App { otherwise, .. } => words(otherwise),
         Asked::Health => "read the health of this API".to_owned(),
         Asked::Public => "read what is public".to_owned(),
         Asked::Script(_) => "call this script".to_owned(),
@@ -134,7 +155,7 @@ impl std::fmt::Display for Identity {
             Identity::Client { name, role: Some(role) } => write!(f, "certificate/{name} ({role})"),
             Identity::Client { name, role: None } => write!(f, "certificate/{name}"),
             Identity::Token { id, grant } => write!(f, "token/{id} ({grant})"),
-            Identity::Person { name, role } => write!(f, "person/{name} ({role})"),
+            Identity::Person { name, grant } => write!(f, "person/{name} ({grant})"),
             Identity::RpcKey => f.write_str("a holder of the RPC key"),
         }
     }

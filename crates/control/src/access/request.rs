@@ -48,22 +48,31 @@ pub enum Identity {
     Person {
         /// The account's name.
         name: String,
-        /// The highest role of its groups.
-        role: Role,
+        /// The permissions of its groups.
+        grant: Grant,
     },
     /// A client of Serf's RPC with the shared key (`--rpc-auth`).
     RpcKey,
 }
 
 impl Identity {
+    /// The permissions of a token or a login.
+    pub fn grant(&self) -> Option<&Grant> {
+        match self {
+            Identity::Token { grant, .. } | Identity::Person { grant, .. } => Some(grant),
+            _ => None,
+        }
+    }
+
     /// Whether the caller may do everything.
     pub fn is_unrestricted(&self) -> bool {
         match self {
             Identity::Open | Identity::Owner | Identity::Node { .. } => true,
             Identity::Client { role, .. } => *role == Some(Role::Admin),
             Identity::LocalUser { may, .. } => *may == LocalUsers::As(Role::Admin),
-            Identity::Token { grant, .. } => grant.role == Role::Admin && !grant.is_narrowed(),
-            Identity::Person { role, .. } => *role == Role::Admin,
+            Identity::Token { grant, .. } | Identity::Person { grant, .. } => {
+                grant.role == Role::Admin && !grant.is_narrowed()
+            }
             Identity::Anonymous | Identity::Worker { .. } | Identity::RpcKey => false,
         }
     }
@@ -120,6 +129,15 @@ pub enum Asked<'a> {
     SomeObjects(Access, Kind),
     /// The object with this name.
     Object(Access, Kind, &'a str),
+    /// Something that is also open to the viewers or the deployers of single apps.
+    App {
+        /// Viewers read, and deployers also write.
+        access: Access,
+        /// The name of the app's records. `None`: any app; the API then refuses or leaves out the other apps.
+        name: Option<&'a str>,
+        /// The permission that all other callers need.
+        otherwise: &'static Asked<'static>,
+    },
     /// A change of members that cannot be undone, or the keys of gossip.
     Members(&'static str),
     /// Setting, removing or using the secret with this name, or all that this pattern covers.
@@ -139,6 +157,11 @@ pub const REGISTER: Asked<'static> = Asked::Objects(Access::Write, Kind::Service
 pub const REGISTER_SOME: Asked<'static> = Asked::SomeObjects(Access::Write, Kind::Service);
 
 impl<'a> Asked<'a> {
+    /// For a request whose API limits the viewers of apps to their own.
+    pub const fn viewer_or(otherwise: &'static Asked<'static>) -> Asked<'static> {
+        Asked::App { access: Access::Read, name: None, otherwise }
+    }
+
     /// The same for all objects of its kind. Only tokens tell names apart.
     pub(super) fn of_whole_kind(self) -> Asked<'a> {
         match self {

@@ -3,7 +3,7 @@
 use super::request::{Access, Asked, REGISTER};
 use super::span::Span;
 use regrow_model::Kind;
-use regrow_model::access::{Grant, LocalUsers, Role};
+use regrow_model::access::{Grant, LocalUsers, Role, Scope};
 use regrow_model::key::{ACCESS, DECIDED, ROOT, SECRETS, STAGED};
 
 /// Which keys a caller may see.
@@ -63,6 +63,8 @@ pub(super) fn by_grant(grant: &Grant, asked: &Asked<'_>) -> Result<Visibility, O
                 group.map_or(!grant.shells.is_empty(), |it| regrow_model::secret::is_covered(&grant.shells, it));
             (Role::Operator, is_admin || is_named)
         }
+        Asked::App { access, name, .. } if reaches_app(grant, access, name) => (Role::Reader, true),
+        Asked::App { otherwise, .. } => return by_grant(grant, otherwise),
         Asked::Uplink => return Err(None),
         Asked::Store => (Role::Reader, true),
         Asked::Logs => {
@@ -73,7 +75,7 @@ pub(super) fn by_grant(grant: &Grant, asked: &Asked<'_>) -> Result<Visibility, O
         Asked::Objects(access, kind) => (access.role(), reaches(grant, kind)),
         Asked::SomeObjects(access, kind) => (access.role(), reaches_some(grant, kind)),
         Asked::Object(access, kind, name) => {
-            (access.role(), reaches(grant, kind) || grant.kinds.iter().any(|scope| scope.names(kind, name)))
+            (access.role(), reaches(grant, kind) || object_scopes(grant).any(|scope| scope.names(kind, name)))
         }
         Asked::Maintenance(_) | Asked::Credentials(_) => (Role::Admin, !grant.is_narrowed()),
         Asked::Members(_) => (Role::Admin, reaches(grant, Kind::Node)),
@@ -91,6 +93,7 @@ pub(super) fn with_own_keys(asked: &Asked<'_>) -> Option<Visibility> {
         Asked::Overview(_) | Asked::SomeOverview(_) => Some(Visibility::Whole),
         Asked::Keys(_, span) if !span.meets(ROOT.as_bytes()) => Some(Visibility::Whole),
         Asked::Keys(Access::Read, span) if !span.is_within(ROOT.as_bytes()) => Some(Visibility::WithoutRecords),
+        Asked::App { otherwise, .. } => with_own_keys(otherwise),
         Asked::Script(_)
         | Asked::Secret(_)
         | Asked::Shell(_)
@@ -137,5 +140,16 @@ fn reaches(grant: &Grant, kind: Kind) -> bool {
 }
 
 fn reaches_some(grant: &Grant, kind: Kind) -> bool {
-    reaches(grant, kind) || grant.kinds.iter().any(|scope| scope.kind == kind)
+    reaches(grant, kind) || object_scopes(grant).any(|scope| scope.kind == kind)
+}
+
+/// The scope of an app counts only for [`Asked::App`], so that a route is closed to apps until it says otherwise.
+fn object_scopes(grant: &Grant) -> impl Iterator<Item = &Scope> {
+    grant.kinds.iter().filter(|scope| scope.app().is_none())
+}
+
+fn reaches_app(grant: &Grant, access: Access, name: Option<&str>) -> bool {
+    let is_meant = |app: &str| name.is_none_or(|name| name == app);
+    let is_deployer = grant.deploys.keys().any(|app| is_meant(app.as_str()));
+    is_deployer || access == Access::Read && grant.apps().any(is_meant)
 }

@@ -13,6 +13,7 @@ fn token(role: Role, prefixes: &[&str], kinds: &[Kind]) -> Identity {
             kinds: kinds.iter().copied().map(Into::into).collect(),
             secrets: Default::default(),
             shells: Vec::new(),
+            deploys: Default::default(),
         },
     }
 }

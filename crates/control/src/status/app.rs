@@ -10,9 +10,40 @@ use std::collections::BTreeSet;
 impl Status {
     /// Leaves out the objects of others, and judges the health by the rest. The nodes stay: the app runs on them.
     pub fn limit_to(&mut self, app: &DeployDetails) {
-        let objects: BTreeSet<&Ref> = app.objects.iter().chain(&app.commands).collect();
+        self.keep_objects_of(std::slice::from_ref(app));
+        self.app = Some(app.status.shown_name().clone());
+        self.health = self.health_of(app);
+    }
+
+    /// The status for a caller who may view only these apps. Of the cluster it has the nodes, and a pause or an outage.
+    pub fn of_apps(mut self, apps: &[DeployDetails]) -> Status {
+        self.keep_objects_of(apps);
+        let mut healths = apps.iter().map(|app| self.health_of(app));
+        let health = healths.find(|health| *health != Overall::Healthy).unwrap_or(Overall::Healthy);
+        Status {
+            cluster: self.cluster,
+            revision: self.revision,
+            node: self.node,
+            store_outage: self.store_outage,
+            health,
+            paused: self.paused,
+            halting: self.halting,
+            nodes: self.nodes,
+            deploys: self.deploys,
+            services: self.services,
+            groups: self.groups,
+            machine_groups: self.machine_groups,
+            routes: self.routes,
+            templates: self.templates,
+            waiting: self.waiting,
+            ..super::status(&Default::default(), &[], self.at)
+        }
+    }
+
+    fn keep_objects_of(&mut self, apps: &[DeployDetails]) {
+        let objects: BTreeSet<&Ref> = apps.iter().flat_map(|app| app.objects.iter().chain(&app.commands)).collect();
         let owns = |kind, name: &Name| objects.contains(&Ref::new(kind, name));
-        self.deploys.retain(|deploy| deploy.name == app.status.name);
+        self.deploys.retain(|deploy| apps.iter().any(|app| deploy.name == app.status.name));
         self.groups.retain(|group| owns(Kind::Group, &group.name));
         self.machine_groups.retain(|group| owns(Kind::Group, &group.name));
         self.services.retain(|service| owns(Kind::Service, &service.name));
@@ -22,9 +53,7 @@ impl Status {
             let Ok(object) = waiting.object.parse::<Ref>() else { return false };
             objects.contains(&object) || object.instance_id().is_some_and(|id| owns(Kind::Group, &id.group))
         });
-        self.app = Some(app.status.shown_name().clone());
         self.pools.clear();
-        self.health = self.health_of(app);
     }
 
     fn health_of(&self, app: &DeployDetails) -> Overall {

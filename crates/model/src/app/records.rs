@@ -146,6 +146,12 @@ impl<'a> App<'a> {
         coming.into_iter().chain([self.current()]).flat_map(|release| release.all().map(|(object, _)| object))
     }
 
+    /// The secrets that its objects run with.
+    pub fn secrets(self) -> BTreeSet<Name> {
+        let objects = self.current().all().chain(self.applied().all());
+        objects.flat_map(|(_, object)| object.definition.secrets()).collect()
+    }
+
     /// The state of the deploy's trees on a node.
     pub fn checkout(self, node: &Name) -> Option<&'a Checkout> {
         self.view.checkouts.get(self.name)?.get(node).map(|checkout| &**checkout)

@@ -66,6 +66,11 @@ impl Release {
         })
     }
 
+    /// Whether one of its groups runs in a sandbox.
+    pub fn has_sandbox(&self) -> bool {
+        self.groups().any(|(_, group)| group.app_sandbox.is_some())
+    }
+
     /// Its routes.
     pub fn routes(&self) -> impl Iterator<Item = (&Name, &spec::Route)> {
         self.objects.iter().filter_map(|(object, released)| {

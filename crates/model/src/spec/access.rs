@@ -1,7 +1,9 @@
 //! `access:` — logins with company accounts.
 
 use super::Secret;
+use crate::Name;
 use crate::access::Role;
+use crate::app::Privileges;
 use crate::duration::Span;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -35,6 +37,11 @@ impl Access {
         *self == Access::default()
     }
 
+    /// Whether it needs [`crate::feature::Feature::AppPermissions`].
+    pub(crate) fn has_apps(&self) -> bool {
+        self.ldap.iter().any(|ldap| !ldap.apps.is_empty()) || self.oidc.iter().any(|oidc| !oidc.apps.is_empty())
+    }
+
     /// Whether it needs [`crate::feature::Feature::LoginOptions`].
     pub(crate) fn has_options(&self) -> bool {
         self.ldap.iter().any(|it| !it.fallback_urls.is_empty()) || self.oidc.iter().any(|it| it.device.is_some())
@@ -66,6 +73,21 @@ pub struct Ldap {
     pub filter: String,
     /// The role of each group's members, by the group's `cn` or DN. The highest role counts.
     pub groups: BTreeMap<String, Role>,
+    /// The groups that may view or deploy single apps, by the app's first name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub apps: BTreeMap<Name, AppAccess>,
+}
+
+/// The people who may use one app.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, default)]
+pub struct AppAccess {
+    /// Groups whose members see its status, releases and logs.
+    pub viewers: Vec<String>,
+    /// Groups whose members may also deploy it, change its settings and open shells.
+    pub deployers: Vec<String>,
+    /// The privileges that the deployers' releases may use. Default: none.
+    pub allow: Privileges,
 }
 
 /// An account that may search a directory.
@@ -103,6 +125,9 @@ pub struct Oidc {
     pub groups_claim: String,
     /// The role of each group's members. The highest role counts.
     pub groups: BTreeMap<String, Role>,
+    /// The groups that may view or deploy single apps, by the app's first name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub apps: BTreeMap<Name, AppAccess>,
 }
 
 /// A client for device codes at an OpenID Connect provider.

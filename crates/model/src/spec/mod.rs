@@ -45,7 +45,7 @@ mod time_limit;
 mod volume;
 
 pub use crate::workload::Provider;
-pub use access::{Access, DeviceClient, Ldap, LdapBind, Oidc, is_loopback_url};
+pub use access::{Access, AppAccess, DeviceClient, Ldap, LdapBind, Oidc, is_loopback_url};
 pub use build::{Build, Download, Sandbox, Tool, ToolSource, build_order, inner_path};
 pub use canary::{Canary, Share};
 pub use chat::{Chat, ChatChannel, ChatJob, ChatUser, DIRECT_MESSAGES, SlackApp};

@@ -1,6 +1,7 @@
 //! The access matrix: every request of every API × no credentials, garbage, an expired token, a revoked one, each role,
 //! and narrowed roles. Over plain TCP: what TLS adds is in `tests/` of the workspace.
 
+mod apps;
 mod gateway;
 mod permissions;
 mod rpc;

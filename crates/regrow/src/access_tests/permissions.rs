@@ -58,7 +58,7 @@ async fn requests_ask() {
     let permissions = Permissions::of(&StoppedAgent::new().await.apis);
     for (method, path, expect) in [
         (Method::GET, "/api/health", Some(Asked::Health)),
-        (Method::GET, "/api/status", Some(Asked::Overview(Kind::Cluster))),
+        (Method::GET, "/api/status", Some(Asked::viewer_or(&Asked::Overview(Kind::Cluster)))),
         (Method::GET, "/api/hosts", Some(Asked::Objects(Read, Kind::Node))),
         (Method::GET, "/api/usage", Some(Asked::Overview(Kind::Cluster))),
         (Method::GET, "/metrics", Some(Asked::Overview(Kind::Cluster))),
@@ -67,11 +67,11 @@ async fn requests_ask() {
         (Method::POST, "/api/apply", Some(Asked::Objects(Write, Kind::Cluster))),
         (Method::POST, "/api/halt", Some(Asked::Objects(Write, Kind::Cluster))),
         (Method::POST, "/api/groups/web/scale", Some(Asked::Objects(Write, Kind::Group))),
-        (Method::GET, "/api/groups/web/logs", Some(Asked::Objects(Read, Kind::Group))),
-        (Method::GET, "/api/instances/web-0/logs", Some(Asked::Objects(Read, Kind::Instance))),
+        (Method::GET, "/api/groups/web/logs", Some(Asked::viewer_or(&Asked::Objects(Read, Kind::Group)))),
+        (Method::GET, "/api/instances/web-0/logs", Some(Asked::viewer_or(&Asked::Objects(Read, Kind::Instance)))),
         (Method::GET, "/api/explain/template/haproxy", Some(Asked::SomeObjects(Read, Kind::Template))),
         (Method::GET, "/api/explain/%67roup/web", Some(Asked::Maintenance("explain an object of an unknown kind"))),
-        (Method::GET, "/api/events?object=group%2Fweb", Some(Asked::SomeObjects(Read, Kind::Group))),
+        (Method::GET, "/api/events?object=group%2Fweb", Some(Asked::viewer_or(&Asked::SomeObjects(Read, Kind::Group)))),
         (Method::GET, "/api/events?last=3&object=job/x", Some(Asked::SomeObjects(Read, Kind::Job))),
         (Method::GET, "/api/events", Some(Asked::SomeObjects(Read, Kind::Cluster))),
         (Method::POST, "/api/docker/nodes/n1/layers", Some(Asked::Objects(Read, Kind::Cluster))),

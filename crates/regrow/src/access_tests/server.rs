@@ -38,6 +38,7 @@ pub(crate) fn callers() -> Vec<(&'static str, Option<Token>)> {
             kinds: kinds.iter().copied().map(Into::into).collect(),
             secrets: Default::default(),
             shells: Vec::new(),
+            deploys: Default::default(),
         },
         note: String::new(),
         created: Time(0),

@@ -17,10 +17,13 @@ use axum::{Extension, Json};
 use regrow_agent::Agent;
 use regrow_api::AgentError;
 use regrow_api::access::RequestContext;
-use regrow_api::mount::{Api, Permission, lines, name, read};
+use regrow_api::mount::{Api, Permission, lines, name, read, usage};
 use regrow_api::wire::{AuditQuery, CreatedToken, Refusal, TokenLine, TokenRequest};
 use regrow_control::access::Asked;
+use regrow_model::access::{Grant, Role, Scope};
+use regrow_model::app::App;
 use regrow_model::feature::Feature;
+use regrow_model::{Name, View};
 use std::sync::Arc;
 
 type Shared = Arc<Tokens>;
@@ -51,12 +54,32 @@ async fn create(
     Extension(agent): Extension<Agent>,
     body: Bytes,
 ) -> Answered<CreatedToken> {
-    let request: TokenRequest = read(body)?;
+    let mut request: TokenRequest = read(body)?;
+    if request.grant.apps().next().is_some() || !request.grant.deploys.is_empty() {
+        agent.require(Feature::AppPermissions).await?;
+        let grant = request.grant;
+        request.grant = agent.report(move |snapshot| for_apps(&snapshot.view, grant)).await??;
+    }
     if request.grant.kinds.iter().any(|scope| scope.names.is_some()) {
         agent.require(Feature::TokenNames).await?;
     }
     let caller = context.caller();
     Ok(Json(registry.create(request, caller.name().to_owned(), agent.node_of(caller)).await?))
+}
+
+/// Checks the grant of a token for apps, and names each app as its records do, so that a rename changes no permission.
+fn for_apps(view: &View, grant: Grant) -> Result<Grant, Refusal> {
+    let has_only_apps = grant.is_narrowed() && grant.prefixes.is_empty() && grant.apps().count() == grant.kinds.len();
+    if !has_only_apps || grant.role == Role::Admin {
+        return Err(usage(
+            "a token for apps is a viewer or a deployer, and has no prefixes and no other kinds".to_owned(),
+        ));
+    }
+    let id = |app: Name| App::named(view, &app).map_or(app, |known| known.name.clone());
+    let scopes = grant.apps().map(|app| Ok(Scope::of_app(&id(name(app)?))));
+    let kinds = scopes.collect::<Result<_, Refusal>>()?;
+    let deploys = grant.deploys.into_iter().map(|(app, privileges)| (id(app), privileges)).collect();
+    Ok(Grant { kinds, deploys, ..grant })
 }
 
 async fn show(State(registry): State<Shared>, Path(id): Path<String>) -> Answered<TokenLine> {

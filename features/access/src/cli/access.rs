@@ -67,8 +67,8 @@ impl Access {
             }
             Verb::Ls { all } => {
                 let mut people: Vec<Person> = client.get_slow("/api/people").await?;
-                people.retain(|person| all || person.role.is_some());
-                let row = |person: &Person| vec![plain(&person.name), word(person.role), reason(person)];
+                people.retain(|person| all || person.grant().is_some());
+                let row = |person: &Person| vec![plain(&person.name), permissions(person, "-"), reason(person)];
                 let rows: Vec<_> = people.iter().map(row).collect();
                 if self.json { print_json(&people) } else { print(&columns(&["NAME", "ROLE", "WHY"], &rows)) }
             }
@@ -83,7 +83,7 @@ fn explained(person: &Person) -> String {
     };
     let groups = columns(&["GROUP", "ROLE", "MEMBER", "DN"], &person.groups.iter().map(row).collect::<Vec<_>>());
     let source = plain(person.dn.as_deref().unwrap_or("OpenID Connect, at the last login"));
-    let role = person.role.map_or("no role", Role::as_str);
+    let role = permissions(person, "no role");
     format!("{}: {role}, {}\n{source}\n\n{groups}", plain(&person.name), reason(person))
 }
 
@@ -91,8 +91,13 @@ fn reason(person: &Person) -> String {
     match person.groups.iter().find(|group| group.role.is_some() && group.role == person.role) {
         Some(group) => format!("as a member of {}", plain(&group.name)),
         None if person.disabled => "the account is disabled".to_owned(),
+        None if person.grant().is_some() => "by `apps` in the spec's `access`".to_owned(),
         None => "in no group that has one".to_owned(),
     }
+}
+
+fn permissions(person: &Person, without: &str) -> String {
+    person.grant().map_or(without.to_owned(), |grant| grant.to_string())
 }
 
 fn word(role: Option<Role>) -> String {

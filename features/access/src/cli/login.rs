@@ -66,7 +66,7 @@ impl Login {
         say(format!(
             "Logged in as {} ({}) until {}.",
             plain(&session.name),
-            session.role,
+            plain(session.permissions.as_deref().unwrap_or(session.role.as_str())),
             regrow_client::format::at(session.expires)
         ));
         Ok(())

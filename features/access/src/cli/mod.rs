@@ -4,6 +4,7 @@
 pub mod access;
 /// `regrow audit`.
 pub mod audit;
+mod grant;
 /// `regrow init`.
 pub mod init;
 pub mod key;

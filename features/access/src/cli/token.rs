@@ -1,8 +1,8 @@
+use super::grant::GrantFlags;
 use clap::{Args, Subcommand};
 use regrow_api::wire::{CreatedToken, TokenLine, TokenRequest, TokenState};
 use regrow_client::exit::{Code, Failure, plain, print, print_json, say};
 use regrow_client::target::Target;
-use regrow_model::access::{Grant, Role, Scope};
 use regrow_model::{Name, Time};
 use std::time::{Duration, SystemTime};
 
@@ -11,8 +11,10 @@ use std::time::{Duration, SystemTime};
 /// Every token has a role. A `reader` can view, an `operator` can also change
 /// services and write users' keys, and an `admin` can do everything. A token with
 /// --prefix, --kind, --job or --service can access only those keys or objects.
+/// With --app, a `viewer` sees one app, and a `deployer` also deploys it.
 ///
 /// Examples:
+///   regrow token create --app shop > shop.token
 ///   regrow token create ann --role admin --note "Ann, on call" > ann.token
 ///   regrow token create ci --role operator --prefix app/ --expires 30d
 ///   regrow token create board --role reader --kind group --kind job
@@ -30,29 +32,11 @@ pub struct Token {
 enum Verb {
     /// Create a token and print it. It is not stored, so it cannot be shown again
     Create {
-        /// Name of the token, which the audit log shows
-        name: Name,
-        /// What the token allows: reader, operator or admin
-        #[arg(long)]
-        role: Role,
-        /// Only allow keys in the store with this prefix; can be repeated
-        #[arg(long, value_name = "PREFIX")]
-        prefix: Vec<String>,
-        /// Only allow objects of this kind: cluster, node, service, group, template, job, …; can be repeated
-        #[arg(long, value_name = "KIND")]
-        kind: Vec<Scope>,
-        /// Only allow this job and its runs, or with `NAME*` all jobs that begin so; can be repeated
-        #[arg(long, value_name = "NAME", value_parser = |name: &str| format!("job/{name}").parse::<Scope>())]
-        job: Vec<Scope>,
-        /// Only allow this service and its registrations, or with `NAME*` all services that begin so; can be repeated
-        #[arg(long, value_name = "NAME", value_parser = |name: &str| format!("service/{name}").parse::<Scope>())]
-        service: Vec<Scope>,
-        /// Allow an operator to set and use this secret, or with `NAME*` all that begin so; can be repeated
-        #[arg(long, value_name = "NAME", value_parser = secret)]
-        secret: Vec<String>,
-        /// Allow an operator to use `regrow shell` in this group, or with `NAME*` in all that begin so; can be repeated
-        #[arg(long, value_name = "GROUP", value_parser = shell)]
-        shell: Vec<String>,
+        /// Name of the token, which the audit log shows. Default with --app: the app's name and the time
+        #[arg(required_unless_present = "app")]
+        name: Option<Name>,
+        #[command(flatten)]
+        permissions: Box<GrantFlags>,
         /// Time until the token expires, such as 12h or 30d. Default: it does not expire
         #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
         expires: Option<Duration>,
@@ -84,35 +68,16 @@ enum Verb {
     },
 }
 
-fn shell(text: &str) -> Result<String, &'static str> {
-    secret(text).map_err(|_| "write the name of a group, or its start and `*`")
-}
-
-fn secret(text: &str) -> Result<String, &'static str> {
-    regrow_model::secret::is_pattern(text)
-        .then(|| text.to_owned())
-        .ok_or("write the name of a secret, or its start and `*`")
-}
-
 impl Token {
     /// Runs the command.
     pub async fn run(self, target: &Target) -> Result<(), Failure> {
         let client = target.client()?;
         match self.verb {
-            Verb::Create { name, role, prefix, kind, job, service, secret, shell, expires, note, json } => {
+            Verb::Create { name, permissions, expires, note, json } => {
+                let id = name.or_else(|| default_name(permissions.app.first()?));
+                let id = id.ok_or_else(|| Failure::usage("give the token a name"))?;
                 let seconds = expires.map(|expires| expires.as_secs());
-                let request = TokenRequest {
-                    id: name,
-                    grant: Grant {
-                        role,
-                        prefixes: prefix,
-                        kinds: [kind, job, service].concat(),
-                        secrets: secret,
-                        shells: shell,
-                    },
-                    note,
-                    seconds,
-                };
+                let request = TokenRequest { id, grant: permissions.grant()?, note, seconds };
                 let made: CreatedToken = client.post("/api/tokens", &request).await?;
                 if made.needs_keys {
                     say(
@@ -146,6 +111,10 @@ impl Token {
             }
         }
     }
+}
+
+fn default_name(app: &Name) -> Option<Name> {
+    Name::shortened(&format!("{app}-{}", regrow_node::clock::now().0)).ok()
 }
 
 fn table(all: &[TokenLine]) -> String {
@@ -198,6 +167,7 @@ fn at(time: Time) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use regrow_model::access::{Grant, Role};
 
     /// The columns, and a revoked token.
     #[test]
@@ -219,6 +189,7 @@ mod tests {
             kinds: Vec::new(),
             secrets: Default::default(),
             shells: Vec::new(),
+            deploys: Default::default(),
         };
         let all = [
             token("ann", Grant::whole(Role::Admin), TokenState::Good, None),

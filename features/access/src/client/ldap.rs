@@ -165,9 +165,9 @@ impl Directory {
             subject: None,
             disabled: account::has_ended(account, jiff::Timestamp::now()),
             groups,
-            role: None,
+            ..Person::default()
         };
-        Ok(person.with_roles(&self.settings.groups))
+        Ok(person.with_roles(&self.settings.groups).with_apps(&self.settings.apps))
     }
 
     /// Groups that many people are in. They are searched for once.

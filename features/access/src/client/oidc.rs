@@ -152,7 +152,9 @@ impl Provider {
             .find_map(|key| claims[key].as_str().or(more[key].as_str()));
         let groups = trusted_groups(&[&claims, &more], claim)?;
         let subject = claims["sub"].as_str().map(str::to_owned);
-        Ok(Person { subject, ..Person::of_claims(name.unwrap_or_default(), &groups) }.with_roles(&self.settings.groups))
+        Ok(Person { subject, ..Person::of_claims(name.unwrap_or_default(), &groups) }
+            .with_roles(&self.settings.groups)
+            .with_apps(&self.settings.apps))
     }
 
     fn scope(&self) -> String {

@@ -1,7 +1,7 @@
 //! The routes below `/api/apps`, by which a folder is deployed.
 
 use super::http::Backend;
-use super::{AppDetails, Origin, commands, releases};
+use super::{AppDetails, Origin, commands, permissions, releases};
 use crate::client::blobs::BATCH_MAX;
 use crate::client::pipe::{self, blocking};
 use axum::body::{Body, Bytes};
@@ -29,8 +29,7 @@ use serde::Deserialize;
 use std::collections::BTreeSet;
 use std::io;
 
-/// An upload runs any program on the nodes, so it needs as much as `apply`. The source code is for no one else.
-const PERMISSIONS: &[Permission] = &[("/api/apps/*", |_| Asked::Objects(Access::Write, Kind::Cluster))];
+const PERMISSIONS: &[Permission] = &[("/api/apps/*", permissions::of_apps)];
 
 #[derive(Deserialize)]
 struct RemoveQuery {
@@ -62,10 +61,17 @@ pub(crate) fn api_for_workers(backend: Backend) -> Api {
         .with_state(backend)
 }
 
-async fn show(backend: State<Backend>, Path(app): Path<String>) -> Result<Json<AppDetails>, Refusal> {
+async fn show(
+    backend: State<Backend>,
+    Path(app): Path<String>,
+    caller: Extension<RequestContext>,
+) -> Result<Json<AppDetails>, Refusal> {
     let app = name(&app)?;
     let node = backend.agent.node.clone();
-    Ok(Json(backend.agent.report(move |snapshot| running(&snapshot.view, &app, node)).await?))
+    let asked = app.clone();
+    let details = backend.agent.report(move |snapshot| running(&snapshot.view, &asked, node)).await?;
+    permissions::may_view(&caller, details.id.as_ref().unwrap_or(&app), &permissions::APPLY)?;
+    Ok(Json(details))
 }
 
 async fn missing(

@@ -7,7 +7,8 @@ use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::routing::{MethodRouter, post};
 use axum::{Extension, Json};
-use regrow_agent::api::cluster::{by, command, may_use};
+use regrow_agent::api::app_access::Deployer;
+use regrow_agent::api::cluster::{by, command};
 use regrow_api::AgentError;
 use regrow_api::access::RequestContext;
 use regrow_api::mount::name;
@@ -31,13 +32,15 @@ pub(super) async fn reveal(
     Path(app): Path<String>,
     caller: Extension<RequestContext>,
 ) -> Result<Json<BTreeMap<String, String>>, Refusal> {
-    let variables = backend.deploys.inspect(name(&app)?, |deploy| Ok(deploy.current_variables())).await?;
+    let app = name(&app)?;
+    let deployer = Deployer::of(&backend.agent, &caller, &app).await?;
+    let variables = backend.deploys.inspect(app, |deploy| Ok(deploy.current_variables())).await?;
     let mut values = BTreeMap::new();
     for (variable, value) in variables {
         let text = match value {
             EnvironmentValue::Text(text) => text,
             EnvironmentValue::Secret(whole) => {
-                may_use(&caller, whole.secret.as_str())?;
+                deployer.may_use([&whole.secret])?;
                 backend.agent.secret(&whole.secret).await.map_err(AgentError::Unavailable)?.expose().to_owned()
             }
         };

@@ -20,6 +20,7 @@
 pub mod apps;
 mod commands;
 pub mod http;
+mod permissions;
 mod releases;
 mod values;
 

@@ -9,7 +9,8 @@ use crate::tasks::builder;
 use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::{Extension, Json};
-use regrow_agent::api::cluster::{by, may_use};
+use regrow_agent::api::app_access::Deployer;
+use regrow_agent::api::cluster::by;
 use regrow_api::AgentError;
 use regrow_api::access::RequestContext;
 use regrow_api::mount::{name, read, usage};
@@ -37,10 +38,18 @@ struct ReleasePlan {
     commands: Vec<Name>,
 }
 
+/// Why a release has no plan.
+enum PlanError {
+    /// No caller could make it.
+    Refused(ReleaseError),
+    /// This caller may not make it.
+    Denied(Refusal),
+}
+
 /// One request about an upload.
 struct UploadRequest<'a> {
     backend: &'a Backend,
-    caller: &'a RequestContext,
+    deployer: Deployer,
     app: &'a Name,
     release: &'a NewRelease,
 }
@@ -51,7 +60,9 @@ pub(super) async fn plan(
     caller: Extension<RequestContext>,
     body: Bytes,
 ) -> Result<Json<Diff>, Refusal> {
-    let request = UploadRequest { backend: &backend, caller: &caller, app: &name(&app)?, release: &read(body)? };
+    let app = name(&app)?;
+    let deployer = Deployer::of(&backend.agent, &caller, &app).await?;
+    let mut request = UploadRequest { backend: &backend, deployer, app: &app, release: &read(body)? };
     let (change, values) = request.change().await?;
     let plan = request.plan(change, &values).await?;
     let variables = plan.as_ref().map(|plan| plan.variables.clone()).unwrap_or_default();
@@ -70,7 +81,8 @@ pub(super) async fn release(
     if serde_json::json!(release.project).to_string().len() > PROJECT_BYTES_MAX {
         return Err(usage(format!("`project` has more than {PROJECT_BYTES_MAX} bytes")));
     }
-    let request = UploadRequest { backend: &backend, caller: &caller, app: &app, release: &release };
+    let deployer = Deployer::of(&backend.agent, &caller, &app).await?;
+    let mut request = UploadRequest { backend: &backend, deployer, app: &app, release: &release };
     let (change, values) = request.change().await?;
     let plan = request.plan(change.clone(), &values).await?;
     let plan = plan.map_err(|why| AgentError::Refused(format!("{app} was not deployed: {why}")))?;
@@ -97,10 +109,11 @@ pub(super) async fn amend(
 ) -> Changed<Amended> {
     let app = name(&app)?;
     let asked: NewChange = read(body)?;
+    let mut deployer = Deployer::of(&backend.agent, &caller, &app).await?;
     let known = backend.deploys.inspect(app.clone(), |deploy| Ok((deploy.current_variables(), secrets_of(deploy))));
     let (current, secrets) = known.await?;
     // A variable such as `LD_PRELOAD` can send the app's secrets anywhere.
-    may_use_all(&caller, &secrets)?;
+    deployer.may_use(&secrets)?;
     let mut change = SettingsChange {
         reaches_databases: asked.databases,
         added_domains: asked.add_domains,
@@ -115,8 +128,9 @@ pub(super) async fn amend(
         };
         change.variables.insert(variable, value);
     }
-    may_use_all(&caller, change.stored_secrets())?;
-    let plan = plan_amendment(&backend, app.clone(), change.clone(), values.names()).await?;
+    deployer.add_variables(values.names());
+    deployer.may_use(change.stored_secrets())?;
+    let plan = plan_amendment(&backend, deployer, app.clone(), change.clone(), values.names()).await?;
     let id = CommitId::of_amendment(&change, &new_cause());
     let info = CommitInfo {
         id: id.clone(),
@@ -132,7 +146,7 @@ pub(super) async fn amend(
 
 impl<'a> UploadRequest<'a> {
     /// The upload's change of the app's settings, and the values that it needs.
-    async fn change(&self) -> Result<(SettingsChange, NewValues<'a>), Refusal> {
+    async fn change(&mut self) -> Result<(SettingsChange, NewValues<'a>), Refusal> {
         let known = self
             .inspect(Vec::new(), |deploy| Ok((deploy.inputs(None)?, deploy.current_variables(), secrets_of(deploy))));
         let (inputs, variables, in_use) = known.await?;
@@ -156,8 +170,9 @@ impl<'a> UploadRequest<'a> {
         }
         // The plan says whether a value is the present one.
         if !change.variables.is_empty() || !change.secrets.is_empty() {
-            may_use_all(self.caller, &in_use)?;
+            self.deployer.may_use(&in_use)?;
         }
+        self.deployer.add_variables(values.names());
         Ok((change, values))
     }
 
@@ -167,24 +182,35 @@ impl<'a> UploadRequest<'a> {
         change: SettingsChange,
         values: &NewValues<'_>,
     ) -> Result<Result<ReleasePlan, builder::BuildError>, Refusal> {
-        let inputs = self.inspect(Vec::new(), move |deploy| deploy.inputs(Some(&change))).await?;
-        may_use_all(self.caller, &Vec::from_iter(inputs.wanted.spec.environment_secrets()))?;
-        may_use_all(self.caller, inputs.settings.stored_secrets())?;
+        let known = self.inspect(Vec::new(), move |deploy| Ok((deploy.inputs(Some(&change))?, deploy.secrets())));
+        let (inputs, in_use) = known.await?;
+        if self.deployer.is_limited() {
+            // The new processes have the user of the running ones, and can read their variables.
+            self.deployer.may_use(&in_use)?;
+        }
+        self.deployer.may_use(&Vec::from_iter(inputs.wanted.spec.environment_secrets()))?;
+        self.deployer.may_use(inputs.settings.stored_secrets())?;
         let build = match builder::read_upload(&self.backend.deploys, inputs, self.release.tree).await {
             Ok(build) => build,
             Err(why) => return Ok(Err(why)),
         };
         for definition in build.resolved.definitions().values() {
-            may_use_all(self.caller, &definition.secrets())?;
+            self.deployer.may_use(&definition.secrets())?;
         }
         let set_by_client = self.release.new_secrets.clone();
         let assumed = [values.names(), set_by_client.clone()].concat();
-        let plan = move |deploy: Deploy<'_>| -> Result<ReleasePlan, ReleaseError> {
+        let deployer = self.deployer.clone();
+        let plan = move |deploy: Deploy<'_>| -> Result<ReleasePlan, PlanError> {
             deploy.check_new_secrets(&set_by_client)?;
             let release = build.release(deploy)?;
+            deployer.may_release(deploy, &release).map_err(PlanError::Denied)?;
             Ok(ReleasePlan::new(deploy, &release, deploy.preview_new(&release, now())?))
         };
-        Ok(self.inspect(assumed, move |deploy| Ok(plan(deploy))).await?.map_err(Into::into))
+        match self.inspect(assumed, move |deploy| Ok(plan(deploy))).await? {
+            Ok(plan) => Ok(Ok(plan)),
+            Err(PlanError::Refused(why)) => Ok(Err(why.into())),
+            Err(PlanError::Denied(refusal)) => Err(refusal),
+        }
     }
 
     /// Computes something from the app as it will be with the upload's flags, and with the `assumed` secrets.
@@ -200,6 +226,12 @@ impl<'a> UploadRequest<'a> {
             Deploy::for_upload(&with_secrets(&snapshot.view, assumed), &app, &folder, &settings, &new_cause(), look)
         });
         result.await?.flatten().map_err(refusal)
+    }
+}
+
+impl<E: Into<ReleaseError>> From<E> for PlanError {
+    fn from(error: E) -> PlanError {
+        PlanError::Refused(error.into())
     }
 }
 
@@ -222,11 +254,12 @@ impl ReleasePlan {
 /// `None`: the app has no release to amend.
 async fn plan_amendment(
     backend: &Backend,
+    deployer: Deployer,
     app: Name,
     change: SettingsChange,
     assumed: Vec<Name>,
-) -> Result<Option<ReleasePlan>, AgentError> {
-    let plan = backend.agent.dry_run(move |snapshot| -> Result<_, ReleaseError> {
+) -> Result<Option<ReleasePlan>, Refusal> {
+    let plan = backend.agent.dry_run(move |snapshot| -> Result<_, PlanError> {
         let view = with_secrets(&snapshot.view, assumed);
         let deploy = Deploy::of(&view, &app)?;
         if deploy.state.current.is_none() {
@@ -235,18 +268,17 @@ async fn plan_amendment(
         }
         let release = deploy.amended(&change)?;
         deploy.check_amendment(&change, &release)?;
+        deployer.may_release(deploy, &release).map_err(PlanError::Denied)?;
         Ok(Some(ReleasePlan::new(deploy, &release, deploy.preview(&release, now())?)))
     });
-    plan.await?.map_err(|why| AgentError::Refused(format!("{why}\n  nothing was changed")))
+    plan.await?.map_err(|error| match error {
+        PlanError::Refused(why) => AgentError::Refused(format!("{why}\n  nothing was changed")).into(),
+        PlanError::Denied(refusal) => refusal,
+    })
 }
 
 fn secrets_of(deploy: Deploy<'_>) -> BTreeSet<Name> {
-    let of_objects = deploy.current().all().flat_map(|(_, object)| object.definition.secrets());
-    of_objects.chain(deploy.settings().stored_secrets().cloned()).collect()
-}
-
-fn may_use_all<'a>(caller: &RequestContext, secrets: impl IntoIterator<Item = &'a Name>) -> Result<(), Refusal> {
-    secrets.into_iter().try_for_each(|secret| may_use(caller, secret.as_str()))
+    deploy.secrets().into_iter().chain(deploy.settings().stored_secrets().cloned()).collect()
 }
 
 /// As `set API_KEY, unset DEBUG`.

@@ -35,7 +35,7 @@ pub use spec_cache::SpecCache;
 
 use regrow_control::apply::Resolved;
 use regrow_control::features::app::ReleaseInputs;
-use regrow_model::app::{AppSettings, CommitFile, CommitFiles, Tree};
+use regrow_model::app::{AppSettings, CommitFile, CommitFiles, Privileges, Tree};
 use regrow_model::{Digest, Ref};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -57,6 +57,7 @@ pub struct Build {
     /// For each object that needs a folder, the digest of each path that it watches.
     watched: BTreeMap<Ref, BTreeMap<String, Digest>>,
     tree_id: Digest,
+    preview_privileges: Option<Privileges>,
 }
 
 impl Build {
@@ -95,7 +96,8 @@ impl Build {
         let watched = watch::digests(paths, &resolved, &tree);
         let tree_id = if wanted.is_built() { manifest::Manifest::of(&tree).id } else { Digest::of_json(&tree) };
         resolved.root = wanted.tree_folder(tree_id);
-        Ok(Build { resolved, settings: inputs.settings, tree, lost_trees: BTreeSet::new(), watched, tree_id })
+        let ReleaseInputs { settings, preview_privileges, .. } = inputs;
+        Ok(Build { resolved, settings, tree, lost_trees: BTreeSet::new(), watched, tree_id, preview_privileges })
     }
 
     /// The id of [`Build::tree`].

@@ -37,6 +37,9 @@ impl Build {
         }
         domains::add(&mut release)?;
         check_size(&release)?;
+        if let Some(allowed) = &self.preview_privileges {
+            deploy.check_privileges(&release, allowed).map_err(ReleaseError::PrivilegedPreview)?;
+        }
         Ok(release)
     }
 
@@ -69,8 +72,7 @@ impl Build {
     }
 
     fn changes_sandbox(&self, deploy: Deploy<'_>) -> bool {
-        let had_one = deploy.current().groups().any(|(_, group)| group.app_sandbox.is_some());
-        had_one != self.resolved.spec.groups.values().any(|group| group.app_sandbox.is_some())
+        deploy.current().has_sandbox() != self.resolved.spec.groups.values().any(|group| group.app_sandbox.is_some())
     }
 
     fn object(&self, deploy: Deploy<'_>, object: &Ref, mut definition: Definition) -> ReleaseObject {

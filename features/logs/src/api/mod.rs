@@ -16,6 +16,7 @@ use axum::body::Bytes;
 use axum::extract::{DefaultBodyLimit, Query, State};
 use axum::routing::{get, post};
 use axum::{Extension, Json};
+use regrow_agent::api::app_access::AppObjects;
 use regrow_api::access::{Caller, RequestContext};
 use regrow_api::mount::{Api, Permission, read};
 use regrow_api::wire::Refusal;
@@ -27,7 +28,7 @@ use std::sync::Arc;
 const LOAD_BYTES_MAX: usize = 40 << 20;
 
 const PERMISSIONS: &[Permission] = &[
-    ("/api/logs/search", |_| Asked::Logs),
+    ("/api/logs/search", |_| Asked::viewer_or(&Asked::Logs)),
     ("/api/logs/status", |_| Asked::Objects(Access::Read, Kind::Cluster)),
     ("/api/logs/load", |_| Asked::Objects(Access::Write, Kind::Cluster)),
 ];
@@ -38,6 +39,10 @@ pub async fn search_as(
     caller: &Caller,
     mut request: SearchRequest,
 ) -> Result<SearchResponse, Refusal> {
+    if !caller.apps().is_empty() {
+        limit_to_apps(&mut request, &AppObjects::of(&logs.agent, caller).await?);
+        return Ok(logs.search(request).await?);
+    }
     let reads = |kind| caller.may(&Asked::Objects(Access::Read, kind)).is_ok();
     request.without_instances |= !reads(Kind::Group) && !reads(Kind::Instance);
     if !reads(Kind::Job) {
@@ -46,6 +51,14 @@ pub async fn search_as(
         request.without_jobs |= request.only_jobs.is_empty();
     }
     Ok(logs.search(request).await?)
+}
+
+/// An empty list in a request would mean all.
+fn limit_to_apps(request: &mut SearchRequest, own: &AppObjects) {
+    request.only_groups = own.names(Kind::Group).cloned().collect();
+    request.without_instances |= request.only_groups.is_empty();
+    request.only_jobs = own.names(Kind::Job).map(ToString::to_string).collect();
+    request.without_jobs |= request.only_jobs.is_empty();
 }
 
 pub(crate) fn api(logs: Arc<LogArchive>) -> Api {

@@ -28,7 +28,7 @@ use tokio::sync::{Mutex, watch};
 /// The archive and its tasks. Cheap to clone.
 #[derive(Clone)]
 pub struct LogArchive {
-    agent: Agent,
+    pub(crate) agent: Agent,
     archive: Arc<Archive>,
     /// For the instances, and for the proxy.
     collectors: Arc<Mutex<[Collector; 2]>>,

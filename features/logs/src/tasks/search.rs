@@ -158,7 +158,10 @@ fn owners_in_app(view: &View, name: &Name) -> Option<Vec<Name>> {
 
 fn is_wanted(request: &SearchRequest, source: &Source) -> bool {
     let is_left_out = match source {
-        Source::Instance(_) => request.without_instances,
+        Source::Instance(_) => {
+            let is_named = request.only_groups.iter().any(|group| group.as_str() == source.owner().1);
+            request.without_instances || !request.only_groups.is_empty() && !is_named
+        }
         Source::Job(_) => {
             request.without_jobs || !request.only_jobs.is_empty() && !is_covered(&request.only_jobs, source.name())
         }

@@ -124,6 +124,8 @@ pub enum ReleaseError {
         "the spec and its templates take {0} bytes, and the limit is {RELEASE_BYTES_MAX}; split them into several deploys"
     )]
     TooLarge(usize),
+    #[error("{0}; to allow that to all branches, add `allow: [{names}]` to the deploy's `previews`", names = .0.names())]
+    PrivilegedPreview(super::MissingPrivileges),
     #[error("its release is not in the store")]
     Gone,
     #[error(transparent)]

@@ -4,7 +4,7 @@ use super::deploy::Deploy;
 use super::error::DeployError;
 use crate::apply::edition;
 use crate::features::data;
-use regrow_model::app::{App, AppSettings, Edition, KeptNames, Release, SettingsChange, Source, Variables};
+use regrow_model::app::{App, AppSettings, Edition, KeptNames, Privileges, Release, SettingsChange, Source, Variables};
 use regrow_model::{Name, desired};
 
 /// All that a release is made from, apart from files.
@@ -18,6 +18,8 @@ pub struct ReleaseInputs {
     pub wanted: desired::Deploy,
     /// The settings of the release.
     pub settings: AppSettings,
+    /// For a preview with limits, the privileges that its release may use.
+    pub preview_privileges: Option<Privileges>,
     /// The edition that the app or its data has. An earlier one would mean other names.
     edition_min: Edition,
     kept_names: KeptNames,
@@ -92,6 +94,7 @@ impl Deploy<'_> {
             app: self.name.clone(),
             wanted: self.wanted.clone(),
             settings: self.settings(),
+            preview_privileges: self.preview_privileges(),
             edition_min,
             kept_names,
         };

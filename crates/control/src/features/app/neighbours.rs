@@ -168,7 +168,7 @@ fn secrets_of(release: &Release) -> BTreeSet<Name> {
     release.all().flat_map(|(_, object)| object.definition.secrets()).collect()
 }
 
-fn callee(link: &LinkVariable) -> Ref {
+pub(super) fn callee(link: &LinkVariable) -> Ref {
     match link {
         LinkVariable::Service(service) => Ref::new(Kind::Service, service),
         LinkVariable::Instance(instance) => Ref::new(Kind::Group, &instance.group),

@@ -67,6 +67,9 @@ pub struct Session {
     pub name: String,
     /// The caller's role.
     pub role: Role,
+    /// Its permissions in words, such as `deployer of shop`.
+    #[serde(default)]
+    pub permissions: Option<String>,
     /// The time at which the login expires.
     pub expires: Time,
 }

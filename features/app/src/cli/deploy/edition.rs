@@ -44,7 +44,11 @@ impl EditionFlags {
         }
         // A new copy is to behave like its app.
         if folder.app != folder.deploy && running.id.is_some() {
-            let original: AppDetails = client.get(&format!("/api/apps/{}", folder.app)).await?;
+            let original: AppDetails = match client.get(&format!("/api/apps/{}", folder.app)).await {
+                // The token may be for the copy alone.
+                Err(failure) if failure.code == Code::Refused => AppDetails::default(),
+                original => original?,
+            };
             return Ok(original.edition.unwrap_or(running.default_edition));
         }
         Ok(running.default_edition)

@@ -2,6 +2,7 @@
 
 use super::{Change, Command, Request, command, slack};
 use regrow_control::access::{Access, Asked, Identity, decide};
+use regrow_model::access::Grant;
 use regrow_model::duration::Span;
 use regrow_model::spec::{Chat, ChatChannel, DIRECT_MESSAGES, survey};
 use regrow_model::{Kind, Time, View};
@@ -50,9 +51,10 @@ pub enum Refusal {
 
 /// The identity of a member id, for [`decide`] and the audit log.
 pub fn identity(chat: &Chat, user: &str) -> Identity {
-    chat.users
-        .get(user)
-        .map_or(Identity::Anonymous, |user| Identity::Person { name: user.name.clone(), role: user.role })
+    chat.users.get(user).map_or(Identity::Anonymous, |user| Identity::Person {
+        name: user.name.clone(),
+        grant: Grant::whole(user.role),
+    })
 }
 
 /// The command in a line, if the sender of `request` may give it there.

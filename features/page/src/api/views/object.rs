@@ -85,7 +85,7 @@ pub(super) async fn explanation(from: Sources<'_>, object: &Ref) -> Result<Optio
         return Ok(None);
     }
     let mut explanation = from.pages.dashboard.explain(object.clone()).await?;
-    regrow_agent::api::cluster::hide_other_objects(&mut explanation, caller);
+    regrow_agent::api::cluster::hide_other_objects(&mut explanation, caller, &Default::default());
     // One apply is the cause of what happens in all groups, and each has a page of its own.
     let group =
         |it: &Ref| if it.kind == Kind::Group { Some(it.name.clone()) } else { it.instance_id().map(|id| id.group) };
