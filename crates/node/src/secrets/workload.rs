@@ -85,6 +85,12 @@ fn add_file(
 }
 
 fn write(folder: &Path, name: &str, value: &Secret, mode: u32, owner: Option<u32>) -> Result<String, WorldError> {
+    if name.contains('/') {
+        return Err(io_error(
+            format!("cannot write the variable {name:?}"),
+            &std::io::ErrorKind::InvalidFilename.into(),
+        ));
+    }
     let path = folder.join(name);
     regrow_sys::file::replace_with(&path, |file| {
         file.write_all(value.expose().as_bytes())?;

@@ -76,9 +76,11 @@ impl Build {
     pub fn of_tree(
         mut inputs: ReleaseInputs,
         cache: &SpecCache,
-        mut tree: Tree,
+        received: Tree,
         read: ReadText<'_>,
     ) -> Result<Build, SourceError> {
+        // Owners and shared folders follow from the spec, whatever a client has sent.
+        let mut tree = Tree { entries: received.entries, ..Tree::default() };
         files::keep_own_encrypted(&inputs.wanted, &mut tree)?;
         files::check_links(&tree)?;
         let mut resolved = spec_files::take(&mut inputs, cache, &mut tree, read)?;

@@ -77,6 +77,7 @@ fn check_step(step: StepKind<'_>) -> Result<(), SandboxConflict> {
 
 #[cfg(test)]
 mod tests {
+    use crate::decide::Build;
     use crate::decide::rollout_tests::{Shop, files};
 
     #[test]
@@ -93,6 +94,26 @@ mod tests {
             let sandboxed = build.resolved.spec.groups.iter().filter(|(_, group)| group.app_sandbox.is_some());
             assert_eq!(Vec::from_iter(sandboxed.map(|(name, _)| name.as_str())).join(" "), expected, "{spec}");
         }
+    }
+
+    #[test]
+    fn an_upload_chooses_neither_owners_nor_shared_folders() {
+        let files = files("app: shop", &[]);
+        let mut tree = crate::decide::files::tree(&files).expect("a tree");
+        tree.owner = Some(7);
+        tree.shared_folders.insert("link/outside".to_owned());
+        let inputs = Shop::new("").deploy().inputs(None).expect("inputs");
+        let build = Build::of_tree(inputs, &Default::default(), tree, &|_, _| Ok("app: shop".to_owned()));
+        assert_eq!(build.expect("a build").tree, Default::default());
+    }
+
+    #[test]
+    fn the_name_of_a_variable_is_never_a_path() {
+        let change = serde_json::json!({"variables": {"/outside": {"secret": "key", "as_file": true}}});
+        let change = serde_json::from_value(change).expect("a change");
+        let inputs = Shop::new("").deploy().inputs(Some(&change)).expect("inputs");
+        let why = Build::read(inputs, &files("app: shop", &[])).expect_err("refused").to_string();
+        assert!(why.contains("is not the name of a variable"), "{why}");
     }
 
     #[test]

@@ -36,9 +36,10 @@ pub(super) fn take(
     }
     let resolver = Resolver::new(&spec, naming(inputs))?;
     resolver.rename(&mut spec)?;
+    check_variable_names(inputs)?;
     // The variables of a release include those of an earlier `--env-file`.
     if wanted.source == Source::Git || settings.variables.is_none() {
-        add_variables(&wanted.spec, &mut spec)?;
+        add_variables(&wanted.spec, &mut spec);
     }
     resolver.link(&mut spec)?;
     let mut sources = BTreeMap::new();
@@ -83,18 +84,23 @@ fn names(deploy: &spec::Deploy, tree: &Tree) -> Result<Vec<String>, SourceError>
     }
 }
 
+/// These names come from a request and not from the spec. A node uses the name of a variable as that of its file.
+fn check_variable_names(inputs: &ReleaseInputs) -> Result<(), SourceError> {
+    let sets = inputs.settings.variables.iter().chain([&inputs.wanted.spec.environment]);
+    match sets.flat_map(BTreeMap::keys).find(|name| !regrow_spec::is_free_variable(name)) {
+        Some(name) => Err(SourceError::BadVariable(name.clone())),
+        None => Ok(()),
+    }
+}
+
 /// Those of the spec come first.
-fn add_variables(deploy: &spec::Deploy, spec: &mut Spec) -> Result<(), SourceError> {
+fn add_variables(deploy: &spec::Deploy, spec: &mut Spec) {
     for (name, value) in &deploy.environment {
-        if !regrow_spec::is_free_variable(name) {
-            return Err(SourceError::BadVariable(name.clone()));
-        }
         for group in spec.groups.values_mut() {
             group.environment.entry(name.clone()).or_insert_with(|| value.clone());
         }
     }
     spec.jobs.values_mut().for_each(|job| job.add_variables(&deploy.environment));
-    Ok(())
 }
 
 /// The settings of the whole cluster stay out of git, so that no commit can disable logins, alerts or its own rollback.
