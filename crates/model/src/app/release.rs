@@ -66,9 +66,13 @@ impl Release {
         })
     }
 
-    /// Whether one of its groups runs in a sandbox.
+    /// Whether one of its groups or jobs runs in a sandbox.
     pub fn has_sandbox(&self) -> bool {
-        self.groups().any(|(_, group)| group.app_sandbox.is_some())
+        self.all().any(|(_, object)| match &object.definition {
+            Definition::Group { spec, .. } => spec.app_sandbox.is_some(),
+            Definition::Job { spec, .. } => spec.app_sandbox.is_some(),
+            _ => false,
+        })
     }
 
     /// Its routes.

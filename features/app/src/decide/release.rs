@@ -72,7 +72,8 @@ impl Build {
     }
 
     fn changes_sandbox(&self, deploy: Deploy<'_>) -> bool {
-        deploy.current().has_sandbox() != self.resolved.spec.groups.values().any(|group| group.app_sandbox.is_some())
+        let had_one = deploy.current().groups().any(|(_, group)| group.app_sandbox.is_some());
+        had_one != self.resolved.spec.groups.values().any(|group| group.app_sandbox.is_some())
     }
 
     fn object(&self, deploy: Deploy<'_>, object: &Ref, mut definition: Definition) -> ReleaseObject {

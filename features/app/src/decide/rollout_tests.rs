@@ -298,7 +298,8 @@ fn an_old_error_of_a_node_does_not_refuse_the_next_try() {
 
 #[test]
 fn a_rollback_waits_for_a_node_that_still_lists_the_earlier_tree() {
-    let version = |program| files(&spec(program, program), &[("code", program)]);
+    let version =
+        |program| files(&format!("app: shop, sandbox: true, {}", spec(program, program)), &[("code", program)]);
     let mut shop = Shop::new("");
     shop.push_files(version("v1"), true).pass(60);
     let earlier = shop.deploy().needed_trees();

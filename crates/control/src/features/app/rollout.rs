@@ -73,6 +73,7 @@ pub(super) fn built(edit: &mut Edit<'_>, commit: &CommitId, release: &Release, r
     }
     let id = edit.store(release);
     start(edit, commit, id, requests.clone());
+    reset_checkouts(edit, Some(release));
 }
 
 pub(super) fn start_return(edit: &mut Edit<'_>, earlier: &Current) {
@@ -82,6 +83,7 @@ pub(super) fn start_return(edit: &mut Edit<'_>, earlier: &Current) {
         Some(Cow::Borrowed(_)) | None => earlier.release,
     };
     start(edit, &earlier.commit, id, BTreeMap::new());
+    reset_checkouts(edit, deploy.release(earlier.release));
 }
 
 fn start(edit: &mut Edit<'_>, commit: &CommitId, release: Digest, requests: BTreeMap<Name, SiteRequest>) {
@@ -91,15 +93,16 @@ fn start(edit: &mut Edit<'_>, commit: &CommitId, release: Digest, requests: BTre
     edit.state.rollout =
         Some(Rollout { commit: commit.clone(), release, is_return, requests, phase: Phase::CheckingOut, since, cause });
     edit.set_verdict(commit, Verdict::Deploying, "");
-    reset_checkouts(edit);
 }
 
-/// Makes the nodes prepare each tree again that does not run. The cause of an earlier error may be fixed, and a tree that has
-/// run until just now still has the changes of its sandbox.
-fn reset_checkouts(edit: &mut Edit<'_>) {
+/// Makes the nodes prepare the trees of a `coming` release again. The cause of an earlier error may be fixed, and a tree that
+/// has run until just now still has the changes of its sandbox.
+fn reset_checkouts(edit: &mut Edit<'_>, coming: Option<&Release>) {
     let running: BTreeSet<Digest> = edit.deploy.current().trees().collect();
+    let sandboxed = coming.into_iter().filter(|release| release.has_sandbox()).flat_map(Release::trees);
+    let returning: BTreeSet<Digest> = sandboxed.filter(|tree| !running.contains(tree)).collect();
     for (node, checkout) in edit.deploy.checkouts() {
-        let reset = Checkout { trees: &checkout.trees & &running, errors: BTreeMap::new(), ..checkout.clone() };
+        let reset = Checkout { trees: &checkout.trees - &returning, errors: BTreeMap::new(), ..checkout.clone() };
         if reset != *checkout {
             edit.recorded.changes.push(Change::Put(Record::Checkout(edit.deploy.name.clone(), node.clone(), reset)));
         }
