@@ -149,7 +149,7 @@ impl LocalData<'_> {
         let expected = expected.clone();
         let links = Links::of(&check.workload);
         blocking(move || {
-            if links == Links::OfRoot
+            if links == Links::RootOwned
                 && let BackingFiles::Path(path) = &storage
             {
                 crate::sandbox::trusted_path(path)?;

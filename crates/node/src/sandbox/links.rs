@@ -14,10 +14,10 @@ pub enum Links {
     /// All links.
     Any,
     /// Only links that no sandboxed app can have created.
-    OfRoot,
+    RootOwned,
 }
 
-/// A path to an open file. With [`Links::OfRoot`] it stays the same file, even if an app replaces a folder by a link.
+/// A path to an open file. With [`Links::RootOwned`] it stays the same file, even if an app replaces a folder by a link.
 pub struct PinnedPath {
     path: PathBuf,
     _file: Option<OwnedFd>,
@@ -27,7 +27,7 @@ impl Links {
     /// The links to follow to the data of a workload.
     pub(crate) fn of(workload: &Workload) -> Links {
         match workload {
-            Workload::Process(process) if process.sandbox.is_some() => Links::OfRoot,
+            Workload::Process(process) if process.sandbox.is_some() => Links::RootOwned,
             Workload::Process(_) | Workload::Docker(_) => Links::Any,
         }
     }
@@ -76,8 +76,8 @@ mod tests {
         let top = tempfile::tempdir()?;
         let [data, moved, outside] = ["data", "moved", "outside"].map(|name| top.path().join(name));
         fs::create_dir(&outside)?;
-        Links::OfRoot.create_folder(&data)?;
-        let pinned = Links::OfRoot.pin(&data)?;
+        Links::RootOwned.create_folder(&data)?;
+        let pinned = Links::RootOwned.pin(&data)?;
 
         fs::rename(&data, &moved)?;
         symlink(&outside, &data)?;
@@ -87,7 +87,7 @@ mod tests {
 
         fs::write(pinned.path().join("file"), "")?;
         assert!(moved.join("file").exists());
-        assert!(Links::OfRoot.create_folder(&data.join("new")).is_err());
+        assert!(Links::RootOwned.create_folder(&data.join("new")).is_err());
         assert_eq!(fs::read_dir(&outside)?.count(), 0);
         Links::Any.create_folder(&data.join("new"))?;
         assert!(outside.join("new").exists());

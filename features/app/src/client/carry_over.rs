@@ -103,7 +103,7 @@ impl WrittenPath<'_> {
         }
         self.remove_unused_link().map_err(failed)?;
         let is_in_sandbox = self.root != self.folder.tree(self.tree);
-        let links = if is_in_sandbox { Links::OfRoot } else { Links::Any };
+        let links = if is_in_sandbox { Links::RootOwned } else { Links::Any };
         self.in_shared.parent().map(|parent| create_shared(parent, links)).transpose().map_err(failed)?;
         let existing = Listing::of(&self.in_shared).map_err(failed)?;
         let written = self.inspect(&existing).map_err(failed)?;

@@ -204,7 +204,7 @@ impl DeployFolder<'_> {
         if tree.has_other_users {
             self.folder.set_permissions(Permissions::from_mode(self.folder.metadata()?.mode() | 0o011))?;
         }
-        let links = if tree.owner.is_some() { Links::OfRoot } else { Links::Any };
+        let links = if tree.owner.is_some() { Links::RootOwned } else { Links::Any };
         let mut shared = tree.shared_folders.iter().map(String::as_str).chain([""]);
         shared.try_for_each(|folder| create_shared(&self.shared(folder), links))
     }
