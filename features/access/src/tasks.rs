@@ -35,7 +35,7 @@ async fn check_all(logins: &LoginsApi) -> Result<(), AgentError> {
         match grant(logins, &token, &mut directory).await {
             Ok(Some(grant)) if grant == token.grant => {}
             Ok(Some(grant)) => {
-                tracing::info!("{} has the role {grant} now", token.created_by);
+                tracing::info!("{} is {grant} now", token.created_by);
                 logins.tokens.write(&id, &Token { grant, ..token }, revision).await.map_err(unavailable)?;
             }
             Ok(None) => {

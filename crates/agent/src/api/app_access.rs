@@ -1,4 +1,4 @@
-//! Limits the viewers and the deployers of single apps, where the table of permissions cannot: that takes the view.
+//! The checks for viewers and deployers of single apps that need the cluster's state.
 
 use super::cluster::may_use;
 use crate::Agent;
@@ -24,7 +24,7 @@ pub struct Deployer {
     /// `None`: the caller may apply any spec.
     allowed: Option<Privileges>,
     /// The secrets that need no permission of their own: the variables of a deployer's app. `None` for other callers.
-    variables: Option<BTreeSet<Name>>,
+    own_secrets: Option<BTreeSet<Name>>,
 }
 
 impl AppObjects {
@@ -57,7 +57,7 @@ impl Deployer {
     pub async fn of(agent: &Agent, context: &RequestContext, app: &Name) -> Result<Deployer, Refusal> {
         let caller = context.caller();
         let Some(privileges) = caller.privileges_in(app) else {
-            return Ok(Deployer { context: context.clone(), allowed: None, variables: None });
+            return Ok(Deployer { context: context.clone(), allowed: None, own_secrets: None });
         };
         let allowed = (!caller.may_apply()).then(|| privileges.clone());
         let context = context.clone();
@@ -68,7 +68,7 @@ impl Deployer {
                 running.map_err(|missing| refusal(&context, &format!("change {app} as it runs now"), &missing))?;
             }
             let own = snapshot.view.secrets.iter().filter(|(_, stored)| stored.app.as_ref() == Some(&app));
-            Ok(Deployer { context, allowed, variables: Some(own.map(|(name, _)| name.clone()).collect()) })
+            Ok(Deployer { context, allowed, own_secrets: Some(own.map(|(name, _)| name.clone()).collect()) })
         });
         checked.await?
     }
@@ -87,15 +87,15 @@ impl Deployer {
     }
 
     /// Adds the secrets that this request creates for the app's variables.
-    pub fn add_variables(&mut self, secrets: Vec<Name>) {
-        if let Some(variables) = &mut self.variables {
-            variables.extend(secrets);
+    pub fn add_own_secrets(&mut self, secrets: Vec<Name>) {
+        if let Some(own) = &mut self.own_secrets {
+            own.extend(secrets);
         }
     }
 
     /// Refuses a caller who lacks the permission for one of these secrets.
     pub fn may_use<'a>(&self, secrets: impl IntoIterator<Item = &'a Name>) -> Result<(), Refusal> {
-        let is_own = |secret: &Name| self.variables.as_ref().is_some_and(|variables| variables.contains(secret));
+        let is_own = |secret: &Name| self.own_secrets.as_ref().is_some_and(|own| own.contains(secret));
         let mut shared = secrets.into_iter().filter(|secret| !is_own(secret));
         shared.try_for_each(|secret| may_use(&self.context, secret.as_str()))
     }
@@ -110,14 +110,15 @@ pub(super) async fn may_read(agent: &Agent, context: &RequestContext, object: &R
     Ok(own)
 }
 
-/// The status with only these apps.
+/// The status with only these apps. Without any it is an error, so that no script takes it for healthy.
 pub(super) async fn status_of(agent: &Agent, apps: Vec<Name>) -> Result<Status, AgentError> {
     let status = agent.status().await?;
     let limited = agent.report(move |snapshot| {
         let deployed = apps.iter().filter_map(|app| Deploy::of(&snapshot.view, app).ok());
-        status.of_apps(&Vec::from_iter(deployed.map(|deploy| deploy.details(now()))))
+        let details = Vec::from_iter(deployed.map(|deploy| deploy.details(now())));
+        (!details.is_empty()).then(|| status.of_apps(&details))
     });
-    limited.await
+    limited.await?.ok_or_else(|| AgentError::NotFound("none of your apps is deployed: run `regrow deploy`".to_owned()))
 }
 
 /// It includes the release commands and the groups of a failed release, unless others have taken their names since.
@@ -129,6 +130,9 @@ fn objects_of(app: App<'_>) -> impl Iterator<Item = Ref> {
 
 fn refusal(context: &RequestContext, action: &str, missing: &MissingPrivileges) -> Refusal {
     let caller = context.caller().name();
-    let remedy = format!("an admin can grant that: `--allow {}` for a token, or `allow` for logins", missing.names());
+    let remedy = format!(
+        "change the spec (`regrow deploy --print` writes one for a folder without it), or ask an admin for a token with `--allow {}`",
+        missing.names()
+    );
     Refused::Denied(format!("{caller} may not {action}: {missing}\n  {remedy}")).into()
 }

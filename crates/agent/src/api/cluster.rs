@@ -99,12 +99,14 @@ fn explained(request: RequestLine<'_>) -> Asked<'static> {
     }
 }
 
-/// The viewers of an app read the objects that serve it.
+/// The viewers of an app read its objects.
 fn one_object(kind: Kind) -> Asked<'static> {
     match kind {
         Kind::Deploy => Asked::viewer_or(&Asked::SomeObjects(Access::Read, Kind::Deploy)),
         Kind::Group => Asked::viewer_or(&Asked::SomeObjects(Access::Read, Kind::Group)),
         Kind::Instance => Asked::viewer_or(&Asked::SomeObjects(Access::Read, Kind::Instance)),
+        Kind::Job => Asked::viewer_or(&Asked::SomeObjects(Access::Read, Kind::Job)),
+        Kind::Schedule => Asked::viewer_or(&Asked::SomeObjects(Access::Read, Kind::Schedule)),
         Kind::Route => Asked::viewer_or(&Asked::SomeObjects(Access::Read, Kind::Route)),
         Kind::Service => Asked::viewer_or(&Asked::SomeObjects(Access::Read, Kind::Service)),
         other => Asked::SomeObjects(Access::Read, other),

@@ -98,7 +98,7 @@ impl Refusal {
 fn words_for_apps(asked: &Asked<'_>) -> String {
     match asked {
         Asked::App { access: Access::Read, name: Some(app), .. } => {
-            format!("view the app {app}: this requires `--app {app}`")
+            format!("view the app {app}: this requires its viewer or its deployer")
         }
         Asked::App { access: Access::Write, name: Some(app), .. } => {
             format!("change the app {app}, or read its files and variables: this requires its deployer")
@@ -106,7 +106,11 @@ fn words_for_apps(asked: &Asked<'_>) -> String {
         Asked::Secret(name) => {
             format!("{}: it is no variable of the app, and requires a token with `--secret {name}`", words(asked))
         }
-        _ => format!("{}: this is not among the permissions for single apps", words(asked)),
+        Asked::App { access: Access::Write, name: None, .. } | Asked::Shell(_) => {
+            format!("{}: this requires the app's deployer", words(asked))
+        }
+        Asked::Object(..) => format!("{}: its apps have no object with this full name", words(asked)),
+        _ => format!("{}: this requires a role for the whole cluster", words(asked)),
     }
 }
 

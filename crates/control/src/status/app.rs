@@ -22,6 +22,7 @@ impl Status {
         let health = healths.find(|health| *health != Overall::Healthy).unwrap_or(Overall::Healthy);
         Status {
             cluster: self.cluster,
+            app: if let [only] = apps { Some(only.status.shown_name().clone()) } else { None },
             revision: self.revision,
             node: self.node,
             store_outage: self.store_outage,

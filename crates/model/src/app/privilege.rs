@@ -36,6 +36,13 @@ pub enum Privilege {
     OtherApps,
 }
 
+impl Privilege {
+    /// Whether it is enough to take over a node or another app.
+    pub fn gives_control(self) -> bool {
+        !matches!(self, Privilege::Ports | Privilege::Requests | Privilege::Calls | Privilege::Domains)
+    }
+}
+
 impl fmt::Display for Privilege {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.serialize(f)

@@ -12,10 +12,11 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use tonic::codegen::Service;
 
-/// Each path names the app `shop`. The neighbour deploys `blog`, and the stranger's token is unknown.
+/// Each path names the app `shop`. The neighbour deploys `blog`, and the stranger has no token.
 const CALLERS: [&str; 4] = ["stranger", "neighbour", "viewer", "deployer"];
 
-/// The snapshot has the callers that each route admits, so a new route fails this test until it is reviewed.
+/// The snapshot has the callers that each route admits, so a new route fails this test until it is reviewed. The
+/// neighbour is admitted where the handler checks the app, or a key or a signature.
 #[tokio::test]
 async fn every_route_is_classified_for_the_tokens_of_apps() {
     let agent = StoppedAgent::new().await;
@@ -71,7 +72,7 @@ fn request(method: &str, route: &str, caller: &str) -> Request<Body> {
         .method(method)
         .uri(Vec::from_iter(parts).join("/") + query)
         .header("content-type", "application/json")
-        .header("token", secret(caller))
+        .header("token", if caller == "stranger" { String::new() } else { secret(caller) })
         .extension(Peer { origin, certificate: None })
         .body(Body::from("{}"))
         .expect("a request")

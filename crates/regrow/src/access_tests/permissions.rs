@@ -72,7 +72,7 @@ async fn requests_ask() {
         (Method::GET, "/api/explain/template/haproxy", Some(Asked::SomeObjects(Read, Kind::Template))),
         (Method::GET, "/api/explain/%67roup/web", Some(Asked::Maintenance("explain an object of an unknown kind"))),
         (Method::GET, "/api/events?object=group%2Fweb", Some(Asked::viewer_or(&Asked::SomeObjects(Read, Kind::Group)))),
-        (Method::GET, "/api/events?last=3&object=job/x", Some(Asked::SomeObjects(Read, Kind::Job))),
+        (Method::GET, "/api/events?last=3&object=job/x", Some(Asked::viewer_or(&Asked::SomeObjects(Read, Kind::Job)))),
         (Method::GET, "/api/events", Some(Asked::SomeObjects(Read, Kind::Cluster))),
         (Method::POST, "/api/docker/nodes/n1/layers", Some(Asked::Objects(Read, Kind::Cluster))),
         (Method::POST, "/api/docker/nodes/layers/find", Some(Asked::Objects(Write, Kind::Cluster))),

@@ -1,7 +1,7 @@
 //! The flags with the permissions of a new token.
 
 use clap::{Args, ValueEnum};
-use regrow_client::exit::Failure;
+use regrow_client::exit::{Failure, say};
 use regrow_model::Name;
 use regrow_model::access::{Grant, Role, Scope};
 use regrow_model::app::{Privilege, Privileges};
@@ -29,7 +29,7 @@ pub(super) struct GrantFlags {
     /// Only allow this service and its registrations, or with `NAME*` all services that begin so; can be repeated
     #[arg(long, value_name = "NAME", value_parser = |name: &str| format!("service/{name}").parse::<Scope>())]
     service: Vec<Scope>,
-    /// Allow an operator to set and use this secret, or with `NAME*` all that begin so; can be repeated
+    /// Allow an operator or a deployer to set and use this secret, or with `NAME*` all that begin so; can be repeated
     #[arg(long, value_name = "NAME", value_parser = secret)]
     secret: Vec<String>,
     /// Allow an operator to use `regrow shell` in this group, or with `NAME*` in all that begin so; can be repeated
@@ -60,6 +60,9 @@ impl GrantFlags {
         let privileges = Privileges::from_iter(self.allow);
         if deployed.is_empty() && !privileges.is_empty() {
             return Err(Failure::usage("--allow is for the deployer of an app"));
+        }
+        if let Some(privilege) = privileges.iter().find(|privilege| privilege.gives_control()) {
+            say(format!("Warning: with the privilege `{privilege}`, this token can take over nodes or other apps."));
         }
         Ok(Grant {
             role,

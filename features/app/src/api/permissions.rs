@@ -24,14 +24,13 @@ pub(super) fn of_apps(request: RequestLine<'_>) -> Asked<'_> {
 }
 
 /// The routes below `/api/deploys`. A diff needs the permission to change all deploys, because it reads any branch with the
-/// deploy's credentials.
+/// deploy's credentials. So do a retry and the end of a pause: they queue a commit whose privileges are not known yet.
 pub(super) fn of_deploys(request: RequestLine<'_>) -> Asked<'_> {
     match (request.access(), app_and_verb(request)) {
         (Access::Read, None) => Asked::viewer_or(&READ_DEPLOYS),
-        (
-            Access::Write,
-            Some((app, "back" | "back/plan" | "pause" | "resume" | "retry" | "promote" | "abort" | "sync")),
-        ) => Asked::App { access: Access::Write, name: Some(app), otherwise: &CHANGE_DEPLOYS },
+        (Access::Write, Some((app, "back" | "back/plan" | "promote" | "abort" | "sync"))) => {
+            Asked::App { access: Access::Write, name: Some(app), otherwise: &CHANGE_DEPLOYS }
+        }
         (access, _) => Asked::Objects(access, Kind::Deploy),
     }
 }

@@ -41,9 +41,9 @@ struct ReleasePlan {
 /// Why a release has no plan.
 enum PlanError {
     /// No caller could make it.
-    Refused(ReleaseError),
+    Invalid(ReleaseError),
     /// This caller may not make it.
-    Denied(Refusal),
+    Forbidden(Refusal),
 }
 
 /// One request about an upload.
@@ -128,7 +128,7 @@ pub(super) async fn amend(
         };
         change.variables.insert(variable, value);
     }
-    deployer.add_variables(values.names());
+    deployer.add_own_secrets(values.names());
     deployer.may_use(change.stored_secrets())?;
     let plan = plan_amendment(&backend, deployer, app.clone(), change.clone(), values.names()).await?;
     let id = CommitId::of_amendment(&change, &new_cause());
@@ -172,7 +172,7 @@ impl<'a> UploadRequest<'a> {
         if !change.variables.is_empty() || !change.secrets.is_empty() {
             self.deployer.may_use(&in_use)?;
         }
-        self.deployer.add_variables(values.names());
+        self.deployer.add_own_secrets(values.names());
         Ok((change, values))
     }
 
@@ -203,13 +203,13 @@ impl<'a> UploadRequest<'a> {
         let plan = move |deploy: Deploy<'_>| -> Result<ReleasePlan, PlanError> {
             deploy.check_new_secrets(&set_by_client)?;
             let release = build.release(deploy)?;
-            deployer.may_release(deploy, &release).map_err(PlanError::Denied)?;
+            deployer.may_release(deploy, &release).map_err(PlanError::Forbidden)?;
             Ok(ReleasePlan::new(deploy, &release, deploy.preview_new(&release, now())?))
         };
         match self.inspect(assumed, move |deploy| Ok(plan(deploy))).await? {
             Ok(plan) => Ok(Ok(plan)),
-            Err(PlanError::Refused(why)) => Ok(Err(why.into())),
-            Err(PlanError::Denied(refusal)) => Err(refusal),
+            Err(PlanError::Invalid(why)) => Ok(Err(why.into())),
+            Err(PlanError::Forbidden(refusal)) => Err(refusal),
         }
     }
 
@@ -231,7 +231,7 @@ impl<'a> UploadRequest<'a> {
 
 impl<E: Into<ReleaseError>> From<E> for PlanError {
     fn from(error: E) -> PlanError {
-        PlanError::Refused(error.into())
+        PlanError::Invalid(error.into())
     }
 }
 
@@ -268,12 +268,12 @@ async fn plan_amendment(
         }
         let release = deploy.amended(&change)?;
         deploy.check_amendment(&change, &release)?;
-        deployer.may_release(deploy, &release).map_err(PlanError::Denied)?;
+        deployer.may_release(deploy, &release).map_err(PlanError::Forbidden)?;
         Ok(Some(ReleasePlan::new(deploy, &release, deploy.preview(&release, now())?)))
     });
     plan.await?.map_err(|error| match error {
-        PlanError::Refused(why) => AgentError::Refused(format!("{why}\n  nothing was changed")).into(),
-        PlanError::Denied(refusal) => refusal,
+        PlanError::Invalid(why) => AgentError::Refused(format!("{why}\n  nothing was changed")).into(),
+        PlanError::Forbidden(refusal) => refusal,
     })
 }
 

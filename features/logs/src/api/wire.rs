@@ -44,7 +44,7 @@ pub struct SearchRequest {
     /// Leaves out the output of other jobs than these: names, or their starts and `*`. Default: of none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub only_jobs: Vec<String>,
-    /// Leaves out the output of the instances of other groups than these. Default: of none.
+    /// Of instances, only the output of these groups. Default: of all.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub only_groups: Vec<Name>,
     /// Another agent asks `node` for its own lines. Durations count from this time.

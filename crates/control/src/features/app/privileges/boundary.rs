@@ -10,7 +10,7 @@ use regrow_model::{Domain, Kind, Name, Ref};
 use std::collections::BTreeSet;
 use std::path::{Component, Path};
 
-/// The variables whose values have no slash and no dot. A spec chooses the values of all others.
+/// The variables whose values have no slash and no dot.
 const PLAIN_VARIABLES: [&str; 4] = ["${SLOT}", "${INSTANCE}", "${GROUP}", "${PORT}"];
 
 pub(super) struct AppBoundary<'a> {

@@ -44,7 +44,7 @@ impl KeyScan<'_> {
             HostFiles,
             "`data` outside the app's folder",
         );
-        self.need_if(!is_drawn(group.node_ports()), Privilege::Ports, "a chosen port of the node");
+        self.need_if(!is_auto_assigned(group.node_ports()), Privilege::Ports, "a chosen port of the node");
         self.need_if(!group.after.iter().all(|first| boundary.has_object(first)), Calls, "`after`");
         self.reference(Kind::Service, group.service.as_ref(), "`service`");
         for hook in group.hooks.on_boot.iter().chain(&group.hooks.before_stop) {
@@ -169,6 +169,6 @@ impl KeyScan<'_> {
 }
 
 /// Whether Regrow chooses the port from its own range.
-fn is_drawn(ports: Ports) -> bool {
+fn is_auto_assigned(ports: Ports) -> bool {
     ports == Ports::default()
 }
