@@ -1,4 +1,4 @@
-//! The sandbox and the shares of apps. Each script says at its top what it shows.
+//! The sandbox, the shares and the permissions of apps. Each script says at its top what it shows.
 
 use crate::support::needs::{DOCKER, SCRIPT};
 use crate::support::script::run;
@@ -26,6 +26,24 @@ fn nothing_runs_where_a_sandbox_cannot_be_had() {
 fn a_container_gains_no_privileges() {
     needs!(SCRIPT, DOCKER, "busybox");
     run("isolation/containers.sh", 1, &[], &[]);
+}
+
+#[test]
+fn a_token_reaches_only_its_app() {
+    needs!(SCRIPT, "haproxy", "perl", "slapd");
+    run("isolation/tokens.sh", 2, &[], &[]);
+}
+
+#[test]
+fn every_key_of_the_spec_is_classified_for_deployers() {
+    needs!(SCRIPT, "haproxy");
+    run("isolation/spec_keys.sh", 1, &[], &[]);
+}
+
+#[test]
+fn a_branch_cannot_take_its_preview_out_of_the_sandbox() {
+    needs!(SCRIPT, "git");
+    run("isolation/previews.sh", 1, &[], &[]);
 }
 
 #[test]
