@@ -124,6 +124,11 @@ fn logs_of_any_node_with_keys() {
 #[test]
 fn usage_of_all_nodes() {
     let mut nodes = Nodes::start(false);
+    // Until then the instances of `web` poll, which takes CPU.
+    nodes.one.write("go", "");
+    for slot in 0..4 {
+        nodes.one.until_shown(&["logs", "web"], &format!("web-{slot} | went on"));
+    }
     let command = "[sh, -c, \"setsid sh -c 'while :; do :; done' & exec sleep 600\"]";
     let spec = format!("{SPEC}  busy:\n    size: 1\n    provider: process\n    command: {command}\n");
     nodes.one.write_spec(&spec);
