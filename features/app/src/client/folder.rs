@@ -331,10 +331,10 @@ pub(super) fn create_shared(path: &Path, links: Links) -> io::Result<()> {
     links.create_folder(path)?;
     let changes_owner = path.metadata()?.uid() == 0 && above.uid() != 0;
     for folder in missing {
-        let folder = links.pin(folder)?;
-        fs::set_permissions(folder.path(), Permissions::from_mode(0o755))?;
-        if changes_owner {
-            std::os::unix::fs::chown(folder.path(), Some(above.uid()), Some(above.gid()))?;
+        fs::set_permissions(links.pin(folder)?.path(), Permissions::from_mode(0o755))?;
+        if changes_owner && let Some((parent, name)) = folder.parent().zip(folder.file_name()) {
+            // An app without a sandbox can also replace the new folder by a link.
+            std::os::unix::fs::lchown(links.pin(parent)?.path().join(name), Some(above.uid()), Some(above.gid()))?;
         }
     }
     Ok(())
