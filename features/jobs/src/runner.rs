@@ -39,8 +39,12 @@ impl JobRunner {
     async fn carry_out(&self, run: &Run, history: &[Line], output: Output, stop: Stop) -> End {
         let prepared = async {
             let secrets = self.secrets.all(&app_variables::with_secrets(&run.order), &run.order.root).await?;
-            let lease = app_variables::firewall_lease(&run.order, self.agent.as_ref()).await?;
-            Ok((app_variables::with_addresses(run, self.agent.as_ref()).await?, secrets, lease))
+            let lease = app_variables::firewall_lease(&run.order, self.agent.as_ref())
+                .await
+                .map_err(|error| error.to_string())?;
+            let run =
+                app_variables::with_addresses(run, self.agent.as_ref()).await.map_err(|error| error.to_string())?;
+            Ok((run, secrets, lease))
         };
         match prepared.await {
             Ok((run, secrets, _lease)) => {

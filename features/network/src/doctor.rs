@@ -4,6 +4,7 @@ use crate::Network;
 use crate::client::{ip, iptables, tcp, udp, wireguard};
 use crate::decide::peers::{PEERS_MAX, Peers, advice};
 use crate::decide::wireguard::OVERHEAD;
+use crate::error::NetworkError;
 use futures_util::future::join_all;
 use regrow_control::doctor::Finding;
 use regrow_control::features::network::{NodeRouting, NodeSandboxes, TunnelStatus, settings};
@@ -98,9 +99,9 @@ async fn calls(network: &Network) -> Vec<Finding> {
     findings
 }
 
-async fn tunnel(interface: &str, peers: &[(Name, Entry<Tunnel>)]) -> Result<Vec<Finding>, String> {
+async fn tunnel(interface: &str, peers: &[(Name, Entry<Tunnel>)]) -> Result<Vec<Finding>, NetworkError> {
     let own = ip::interfaces().await?.into_iter().find(|it| it.name == interface);
-    let mtu = own.ok_or_else(|| format!("there is no interface {interface}"))?.mtu;
+    let mtu = own.ok_or_else(|| NetworkError::NoInterface(interface.to_owned()))?.mtu;
     let sample = &peers[..peers.len().min(PEERS_MAX)];
     let sizes = async |(_, peer): &(Name, Entry<Tunnel>)| match udp::arrives(peer.address, mtu as usize).await {
         true => (true, true),

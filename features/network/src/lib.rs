@@ -11,6 +11,7 @@ mod api;
 mod client;
 mod decide;
 mod doctor;
+mod error;
 mod preflight;
 mod tasks;
 

@@ -4,11 +4,11 @@
 
 use crate::Network;
 use crate::api::{LISTEN, Listen, PROBE};
-use crate::client::{ip, iptables, udp, wireguard};
-use crate::decide::family::Family;
+use crate::client::{ip, iptables, may_change, udp, wireguard};
+use crate::decide::family::IpFamily;
 use crate::decide::peers::PEERS_MAX;
 use crate::decide::wireguard::collides;
-use crate::tasks::setup::may_change;
+use crate::error::NetworkError;
 use futures_util::future::join_all;
 use regrow_agent::other_agents::{self, refused};
 use regrow_api::AgentError;
@@ -96,7 +96,7 @@ pub(crate) async fn listen(network: &Network, Listen { settings, address }: List
     network.stop_echo().await;
     let socket = match check_node(network, &settings, address).await {
         Ok(socket) => socket,
-        Err(why) => return Some(why),
+        Err(why) => return Some(why.to_string()),
     };
     *network.echo.lock().await = Some(regrow_agent::task::spawn(udp::echo(socket, 3 * ANSWER_MAX)));
     None
@@ -115,25 +115,19 @@ pub(crate) async fn check_node(
     network: &Network,
     settings: &NodeNetwork,
     address: Option<IpAddr>,
-) -> Result<UdpSocket, String> {
+) -> Result<UdpSocket, NetworkError> {
     let (NodeNetwork { range, port, .. }, interface) = (settings, network.interface());
     may_change()?;
     wireguard::check_installed(&format!("{interface}-t")).await?;
-    iptables::save(Family::V4).await?;
+    iptables::save(IpFamily::V4).await?;
     let routes = ip::routes().await?;
     if let Some((route, device)) =
         routes.iter().find(|(route, device)| *device != interface && collides(*route, range.0))
     {
-        return Err(format!(
-            "`network.range` {range} collides with its route to {route} on {device}; choose another range"
-        ));
+        return Err(NetworkError::RangeCollides { range: range.0, route: *route, device: device.clone() });
     }
-    udp::bind(address.unwrap_or(Ipv4Addr::UNSPECIFIED.into()), *port).await.map_err(|error| {
-        format!(
-            "cannot listen on UDP port {port}: {}; choose another `network.port`",
-            regrow_sys::error::reason(&error)
-        )
-    })
+    let socket = udp::bind(address.unwrap_or(Ipv4Addr::UNSPECIFIED.into()), *port).await;
+    socket.map_err(|error| NetworkError::Port { port: *port, error: Arc::new(error) })
 }
 
 /// The nodes to ask, and their addresses. None if the network runs on this port already.

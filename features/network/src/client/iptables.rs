@@ -1,16 +1,22 @@
 //! Loads and removes an agent's rules.
 
 use super::run;
-use crate::decide::chains::{Rules, Saved, removal};
-use crate::decide::family::Family;
+use crate::decide::chains::{Rules, SavedRules, removal};
+use crate::decide::family::IpFamily;
 use crate::decide::firewall::closed_tables;
+use crate::error::NetworkError;
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 
 /// `loaded`: the rules of the last load, if that has succeeded.
-pub(crate) async fn load(family: Family, id: &str, rules: &Rules, loaded: Option<&Rules>) -> Result<(), String> {
+pub(crate) async fn load(
+    family: IpFamily,
+    id: &str,
+    rules: &Rules,
+    loaded: Option<&Rules>,
+) -> Result<(), NetworkError> {
     let text = save(family).await?;
-    let saved = Saved::parse(&text);
+    let saved = SavedRules::parse(&text);
     let intact = loaded.filter(|loaded| loaded.seem_loaded(id, &saved));
     if intact == Some(rules) {
         return Ok(());
@@ -23,15 +29,15 @@ pub(crate) async fn load(family: Family, id: &str, rules: &Rules, loaded: Option
     restore(family, &insertions.unwrap_or_else(|| rules.script(id, &saved))).await
 }
 
-pub(crate) async fn remove(family: Family, id: &str) -> Result<(), String> {
-    restore(family, &removal(id, &Saved::parse(&save(family).await?))).await
+pub(crate) async fn remove(family: IpFamily, id: &str) -> Result<(), NetworkError> {
+    restore(family, &removal(id, &SavedRules::parse(&save(family).await?))).await
 }
 
-pub(crate) async fn save(family: Family) -> Result<String, String> {
+pub(crate) async fn save(family: IpFamily) -> Result<String, NetworkError> {
     run(&format!("{}-save", family.program()), &[], "").await
 }
 
-async fn restore(family: Family, script: &str) -> Result<(), String> {
+async fn restore(family: IpFamily, script: &str) -> Result<(), NetworkError> {
     run(&format!("{}-restore", family.program()), &["--noflush", "--wait", "10"], script).await.map(drop)
 }
 

@@ -6,6 +6,7 @@ pub(crate) mod tcp;
 pub(crate) mod udp;
 pub(crate) mod wireguard;
 
+use crate::error::NetworkError;
 use regrow_node::program;
 use std::time::Duration;
 
@@ -13,8 +14,12 @@ const RUN_MAX: Duration = Duration::from_secs(20);
 /// The discard port (RFC 863).
 const CLOSED_PORT: u16 = 9;
 
-/// The output of a program. Errors: why it failed, and the package if it is missing.
-async fn run(name: &str, words: &[&str], input: &str) -> Result<String, String> {
+pub(crate) fn may_change() -> Result<(), NetworkError> {
+    if regrow_node::links::is_privileged() { Ok(()) } else { Err(NetworkError::NotPrivileged) }
+}
+
+/// The output of a program.
+async fn run(name: &str, words: &[&str], input: &str) -> Result<String, NetworkError> {
     let package = match name {
         "ip" => "iproute2",
         "wg" => "wireguard-tools",
@@ -24,9 +29,9 @@ async fn run(name: &str, words: &[&str], input: &str) -> Result<String, String> 
     match program::output(program::command(name).args(words), input.as_bytes(), RUN_MAX).await {
         Ok(output) => Ok(String::from_utf8_lossy(&output).into_owned()),
         Err(_) if !is_installed(name) => {
-            Err(format!("the program `{name}` is not installed; install the package {package}"))
+            Err(NetworkError::NotInstalled { program: name.to_owned(), package: package.to_owned() })
         }
-        Err(why) => Err(format!("`{name}` failed: {why}")),
+        Err(why) => Err(NetworkError::Failed { program: name.to_owned(), why }),
     }
 }
 

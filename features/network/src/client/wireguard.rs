@@ -2,6 +2,7 @@
 
 use super::{ip, is_installed, run};
 use crate::decide::wireguard::Config;
+use crate::error::NetworkError;
 use regrow_agent::daemon::Daemon;
 use regrow_model::link::ROUTED;
 use regrow_model::process::Process;
@@ -18,7 +19,6 @@ const KEY_FILE: &str = "private.key";
 const USERSPACE: &str = "wireguard-go";
 const START_MAX: Duration = Duration::from_secs(10);
 const POLL: Duration = Duration::from_millis(20);
-const NO_WIREGUARD: &str = "its kernel has no WireGuard; use Linux 5.6 or later, or install the package wireguard-go";
 
 pub(crate) struct WireGuard {
     /// Has the key, and the records of `wireguard-go`.
@@ -34,22 +34,28 @@ impl WireGuard {
     }
 
     /// The node's keys, which are made at the first call.
-    pub(crate) async fn keys(&mut self) -> Result<&(Secret, PublicKey), String> {
+    pub(crate) async fn keys(&mut self) -> Result<&(Secret, PublicKey), NetworkError> {
         let keys = match self.keys.take() {
             Some(keys) => keys,
             None => {
                 let private = self.private_key().await?;
                 let public = run("wg", &["pubkey"], private.expose()).await;
-                let public =
-                    public.map_err(|why| format!("cannot use {}: {why}", self.folder.join(KEY_FILE).display()))?;
-                (private, public.trim().parse()?)
+                let public = public
+                    .map_err(|error| NetworkError::Key { path: self.folder.join(KEY_FILE), error: Box::new(error) })?;
+                (
+                    private,
+                    public
+                        .trim()
+                        .parse()
+                        .map_err(|why: &str| NetworkError::Output { program: "wg", why: why.to_owned() })?,
+                )
             }
         };
         Ok(self.keys.insert(keys))
     }
 
     /// Makes the interface as `config` says. `node`: the node's own address. `was_loaded`: it only has to be checked.
-    pub(crate) async fn load(&mut self, config: &Config, node: &str, was_loaded: bool) -> Result<(), String> {
+    pub(crate) async fn load(&mut self, config: &Config, node: &str, was_loaded: bool) -> Result<(), NetworkError> {
         let (name, address, all) = (self.interface.clone(), config.address.addr(), ip::interfaces().await?);
         let mtu = config.mtu(all.iter().find(|it| it.has(node)).and_then(|it| it.mtu.try_into().ok()));
         let own = all.iter().find(|it| it.name == name);
@@ -85,7 +91,7 @@ impl WireGuard {
     }
 
     /// Removes the interface. The key stays.
-    pub(crate) async fn remove(&mut self) -> Result<(), String> {
+    pub(crate) async fn remove(&mut self) -> Result<(), NetworkError> {
         self.adopt().await?;
         if let Some(daemon) = &mut self.daemon {
             daemon.stop("TERM", START_MAX).await;
@@ -94,7 +100,7 @@ impl WireGuard {
         if is_there { ip::batch([format!("link delete {}", self.interface)]).await } else { Ok(()) }
     }
 
-    async fn private_key(&self) -> Result<Secret, String> {
+    async fn private_key(&self) -> Result<Secret, NetworkError> {
         let path = self.folder.join(KEY_FILE);
         let key = match std::fs::read(&path) {
             Ok(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
@@ -104,22 +110,22 @@ impl WireGuard {
                     file.set_permissions(PermissionsExt::from_mode(0o600))?;
                     file.write_all(key.as_bytes())
                 });
-                written.map_err(|error| format!("cannot write {}: {error}", path.display()))?;
+                written.map_err(|error| NetworkError::file("write", &path, error))?;
                 key
             }
-            Err(error) => return Err(format!("cannot read {}: {error}", path.display())),
+            Err(error) => return Err(NetworkError::file("read", &path, error)),
         };
         Ok(Secret::new(key.trim().to_owned()))
     }
 
-    async fn adopt(&mut self) -> Result<(), String> {
+    async fn adopt(&mut self) -> Result<(), NetworkError> {
         if self.daemon.is_none() {
-            self.daemon = Some(Daemon::open(&self.folder, USERSPACE).await?);
+            self.daemon = Some(Daemon::open(&self.folder, USERSPACE).await.map_err(NetworkError::Daemon)?);
         }
         Ok(())
     }
 
-    async fn create(&mut self) -> Result<(), String> {
+    async fn create(&mut self) -> Result<(), NetworkError> {
         let name = self.interface.clone();
         let in_kernel = add_in_kernel(&name).await;
         if in_kernel.is_ok() || !is_installed(USERSPACE) {
@@ -128,21 +134,21 @@ impl WireGuard {
         self.adopt().await?;
         let daemon = self.daemon.as_mut().expect("it was just opened");
         daemon.stop("TERM", START_MAX).await;
-        daemon.start(userspace(&name)).await?;
+        daemon.start(userspace(&name)).await.map_err(NetworkError::Daemon)?;
         let answers = async {
             while handshakes(&name).await.is_err() {
                 tokio::time::sleep(POLL).await;
             }
         };
         tokio::select! {
-            answered = tokio::time::timeout(START_MAX, answers) => answered.map_err(|_| format!("{USERSPACE} does not answer")),
-            why = self.exited() => Err(why),
+            answered = tokio::time::timeout(START_MAX, answers) => answered.map_err(|_| NetworkError::Timeout(USERSPACE)),
+            why = self.exited() => Err(NetworkError::Daemon(why)),
         }
     }
 }
 
 /// Errors: what this node lacks to make an interface. `name`: one that is free.
-pub(crate) async fn check_installed(name: &str) -> Result<(), String> {
+pub(crate) async fn check_installed(name: &str) -> Result<(), NetworkError> {
     run("wg", &["--version"], "").await?;
     if is_installed(USERSPACE) {
         return Ok(());
@@ -154,14 +160,17 @@ pub(crate) async fn check_installed(name: &str) -> Result<(), String> {
     delete().await
 }
 
-async fn add_in_kernel(name: &str) -> Result<(), String> {
+async fn add_in_kernel(name: &str) -> Result<(), NetworkError> {
     let is_unknown = |why: &str| why.contains("Unknown device type") || why.contains("not supported");
     let added = ip::batch([format!("link add {name} type wireguard")]).await;
-    added.map_err(|why| if is_unknown(&why) { NO_WIREGUARD.to_owned() } else { why })
+    added.map_err(|error| match error {
+        NetworkError::Failed { why, .. } if is_unknown(&why) => NetworkError::NoWireGuard,
+        other => other,
+    })
 }
 
 /// The time of the last handshake with each peer, in seconds since 1970; `None`: there was none.
-pub(crate) async fn handshakes(interface: &str) -> Result<BTreeMap<PublicKey, Option<u64>>, String> {
+pub(crate) async fn handshakes(interface: &str) -> Result<BTreeMap<PublicKey, Option<u64>>, NetworkError> {
     let text = run("wg", &["show", interface, "latest-handshakes"], "").await?;
     let peer = |line: &str| {
         let (key, time) = line.split_once('\t')?;

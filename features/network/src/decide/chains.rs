@@ -23,11 +23,11 @@ pub(super) struct Chain {
 }
 
 /// The output of `iptables-save`, as pairs of a table and a line.
-pub(crate) struct Saved<'a>(Vec<(&'a str, &'a str)>);
+pub(crate) struct SavedRules<'a>(Vec<(&'a str, &'a str)>);
 
 impl Rules {
     /// Whether the kernel has as many rules, and all jumps. A reload of the firewall removes them.
-    pub(crate) fn seem_loaded(&self, id: &str, saved: &Saved<'_>) -> bool {
+    pub(crate) fn seem_loaded(&self, id: &str, saved: &SavedRules<'_>) -> bool {
         self.0.iter().all(|chain| {
             let count = saved.count(chain.table, &format!("-A {} ", full_name(id, &chain.name)));
             count == chain.rules.len() && chain.missing_jumps(id, saved).is_empty()
@@ -35,7 +35,7 @@ impl Rules {
     }
 
     /// The input of `iptables-restore --noflush`. It removes all other chains with this id. Each table is one transaction.
-    pub(crate) fn script(&self, id: &str, saved: &Saved<'_>) -> String {
+    pub(crate) fn script(&self, id: &str, saved: &SavedRules<'_>) -> String {
         TABLES.map(|table| transaction(table, &self.table_lines(table, id, saved))).concat()
     }
 
@@ -62,7 +62,7 @@ impl Rules {
         unseen.is_empty().then_some(script)
     }
 
-    fn table_lines(&self, table: &str, id: &str, saved: &Saved<'_>) -> Vec<String> {
+    fn table_lines(&self, table: &str, id: &str, saved: &SavedRules<'_>) -> Vec<String> {
         let chains = Vec::from_iter(self.0.iter().filter(|chain| chain.table == table));
         let wanted: BTreeSet<String> = chains.iter().map(|chain| full_name(id, &chain.name)).collect();
         let unwanted = &saved.own_chains(table, id) - &wanted;
@@ -100,7 +100,7 @@ impl Chain {
         unseen.next().is_none().then_some(added)
     }
 
-    fn missing_jumps(&self, id: &str, saved: &Saved<'_>) -> Vec<String> {
+    fn missing_jumps(&self, id: &str, saved: &SavedRules<'_>) -> Vec<String> {
         let has_line = |start: String| saved.count(self.table, &start) > 0;
         let jump = format!("-j {}", full_name(id, &self.name));
         let mut missing = Vec::new();
@@ -115,14 +115,14 @@ impl Chain {
     }
 }
 
-impl<'a> Saved<'a> {
-    pub(crate) fn parse(text: &'a str) -> Saved<'a> {
+impl<'a> SavedRules<'a> {
+    pub(crate) fn parse(text: &'a str) -> SavedRules<'a> {
         let mut table = "";
         let line = |line: &'a str| {
             table = line.strip_prefix('*').unwrap_or(table);
             (table, line)
         };
-        Saved(text.lines().map(line).collect())
+        SavedRules(text.lines().map(line).collect())
     }
 
     fn lines(&self, table: &str) -> impl Iterator<Item = &'a str> {
@@ -141,7 +141,7 @@ impl<'a> Saved<'a> {
 }
 
 /// The input of `iptables-restore --noflush` that removes all chains with this id.
-pub(crate) fn removal(id: &str, saved: &Saved<'_>) -> String {
+pub(crate) fn removal(id: &str, saved: &SavedRules<'_>) -> String {
     Rules(Vec::new()).script(id, saved)
 }
 

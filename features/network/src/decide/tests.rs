@@ -1,6 +1,6 @@
 //! Shows what a node sets up for its records. The tests with real kernels are in `tests/network`.
 
-use super::chains::{Chain, Rules, Saved, removal};
+use super::chains::{Chain, Rules, SavedRules, removal};
 use super::firewall::{self, closed_tables, moved};
 use super::wireguard::{Config, collides};
 use regrow_control::features::network::{NetworkSnapshot, NodeRouting};
@@ -87,17 +87,17 @@ fn a_container_may_call_only_its_own_links() {
 fn rules_are_loaded_again_when_one_is_missing() {
     let (snapshot, routing) = node(true, 1);
     let rules = firewall::rules(&snapshot, &routing, "regrow0").expect("rules");
-    let saved = rules.script("0", &Saved::parse("")).replace("-I ", "-A ");
-    assert!(rules.seem_loaded("0", &Saved::parse(&saved)));
-    assert!(!rules.script("0", &Saved::parse(&saved)).contains("-I "), "no jump is added twice");
+    let saved = rules.script("0", &SavedRules::parse("")).replace("-I ", "-A ");
+    assert!(rules.seem_loaded("0", &SavedRules::parse(&saved)));
+    assert!(!rules.script("0", &SavedRules::parse(&saved)).contains("-I "), "no jump is added twice");
     for line in saved.lines().filter(|line| line.starts_with("-A ")) {
-        assert!(!rules.seem_loaded("0", &Saved::parse(&saved.replacen(line, "", 1))), "{line}");
+        assert!(!rules.seem_loaded("0", &SavedRules::parse(&saved.replacen(line, "", 1))), "{line}");
     }
     assert!(
-        !rules.seem_loaded("0", &Saved::parse(&format!("{saved}*filter\n:DOCKER-USER - [0:0]"))),
+        !rules.seem_loaded("0", &SavedRules::parse(&format!("{saved}*filter\n:DOCKER-USER - [0:0]"))),
         "Docker has started"
     );
-    assert_eq!(removal("0", &Saved::parse(&saved)).matches("\n-D ").count(), 8);
+    assert_eq!(removal("0", &SavedRules::parse(&saved)).matches("\n-D ").count(), 8);
 }
 
 #[test]
@@ -130,7 +130,7 @@ fn a_chain_that_is_no_longer_wanted_is_removed() {
     let saved = "*mangle\n:REGROW-0-OLD - [0:0]\n:REGROW-1-OLD - [0:0]\n-A OUTPUT -j REGROW-0-OLD\n-A REGROW-0-KEPT -j REGROW-0-OLD";
     let expected =
         "*mangle\n:REGROW-0-KEPT - [0:0]\n:REGROW-0-OLD - [0:0]\n-D OUTPUT -j REGROW-0-OLD\n-X REGROW-0-OLD\nCOMMIT\n";
-    assert_eq!(rules.script("0", &Saved::parse(saved)), expected);
+    assert_eq!(rules.script("0", &SavedRules::parse(saved)), expected);
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 use crate::Network;
 use crate::client::ip;
+use crate::error::NetworkError;
 use regrow_agent::Ticker;
 use regrow_model::container::Container;
 use regrow_model::desired::Assignment;
@@ -40,9 +41,14 @@ pub(crate) async fn run(network: Arc<Network>, mut ticker: Ticker) {
     }
 }
 
-async fn update(network: &Network, id: &InstanceId, incarnation: u64, container: &Container) -> Result<(), String> {
+async fn update(
+    network: &Network,
+    id: &InstanceId,
+    incarnation: u64,
+    container: &Container,
+) -> Result<(), NetworkError> {
     let containers = network.agent.world.containers();
-    let ports = containers.set_hosts(id, incarnation, container).await.map_err(|error| error.text)?;
+    let ports = containers.set_hosts(id, incarnation, container).await?;
     let calls_itself = container.connectivity.links.values().any(|link| link.members.contains_key(&id.group));
     if calls_itself && !ports.is_empty() { ip::hairpin(&ports).await } else { Ok(()) }
 }

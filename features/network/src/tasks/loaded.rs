@@ -1,5 +1,6 @@
 //! The last attempt to bring something into the kernel, and when to try or check it again.
 
+use crate::error::NetworkError;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -8,7 +9,7 @@ pub(crate) const VERIFY: Duration = Duration::from_secs(10);
 /// The same while something is wrong.
 pub(super) const RETRY: Duration = Duration::from_secs(1);
 
-pub(super) struct Loaded<T>(pub(super) Option<(T, Result<(), String>, Instant)>);
+pub(super) struct Loaded<T>(pub(super) Option<(T, Result<(), NetworkError>, Instant)>);
 
 impl<T: PartialEq> Loaded<T> {
     /// Whether `wanted` is in the kernel as far as is known; `None`: it is too early to try or check it again.
@@ -26,11 +27,11 @@ impl<T: PartialEq> Loaded<T> {
         self.0.as_ref().filter(|(_, result, _)| result.is_ok()).map(|(value, ..)| value)
     }
 
-    pub(super) fn result(&self) -> Result<(), String> {
+    pub(super) fn result(&self) -> Result<(), NetworkError> {
         self.0.as_ref().map_or(Ok(()), |(_, result, _)| result.clone())
     }
 
-    pub(super) fn set(&mut self, wanted: T, result: Result<(), String>) -> Result<(), String> {
+    pub(super) fn set(&mut self, wanted: T, result: Result<(), NetworkError>) -> Result<(), NetworkError> {
         self.0.insert((wanted, result, Instant::now())).1.clone()
     }
 }

@@ -2,13 +2,14 @@
 
 use super::loaded::Loaded;
 use crate::client::iptables;
+use crate::client::may_change;
 use crate::decide::chains::Rules;
-use crate::decide::family::Family;
+use crate::decide::family::IpFamily;
 use crate::decide::sandbox::{SandboxInputs, tunnel_ports};
+use crate::error::NetworkError;
 use futures_util::future::join_all;
 use regrow_model::Name;
 use regrow_model::sandbox::AppTraffic;
-use regrow_node::links::is_privileged;
 use regrow_node::sandbox::{Leases, SandboxFirewall};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -18,7 +19,7 @@ pub(super) struct SandboxRules {
     id: String,
     /// An empty folder that exists from the first sandbox on. The rules then stay, because a process can outlive its records.
     marker: PathBuf,
-    loaded: Loaded<BTreeMap<Family, Rules>>,
+    loaded: Loaded<BTreeMap<IpFamily, Rules>>,
 }
 
 impl SandboxRules {
@@ -26,7 +27,11 @@ impl SandboxRules {
         SandboxRules { id: format!("APP-{agent_id}"), marker: folder.join("sandboxes"), loaded: Loaded(None) }
     }
 
-    pub(super) async fn load(&mut self, inputs: &SandboxInputs<'_>, firewall: &SandboxFirewall) -> Result<(), String> {
+    pub(super) async fn load(
+        &mut self,
+        inputs: &SandboxInputs<'_>,
+        firewall: &SandboxFirewall,
+    ) -> Result<(), NetworkError> {
         let apps = inputs.sandboxes.apps();
         let has_apps = !apps.is_empty();
         firewall.begin_load(&apps);
@@ -37,25 +42,23 @@ impl SandboxRules {
             let wanted = families().map(|family| (family, inputs.rules(&self.id, family, &tunnel_ports)));
             result = self.load_if_due(wanted.collect()).await;
         }
-        firewall.end_load(apps, result.clone().err());
+        firewall.end_load(apps, result.as_ref().err().map(ToString::to_string));
         result
     }
 
     /// Called when the node has stopped for good.
-    pub(super) async fn remove(&self) -> Result<(), String> {
+    pub(super) async fn remove(&self) -> Result<(), NetworkError> {
         if !self.marker.exists() {
             return Ok(());
         }
         for family in families() {
             iptables::remove(family, &self.id).await?;
         }
-        std::fs::remove_dir(&self.marker).map_err(|error| format!("cannot remove {}: {error}", self.marker.display()))
+        std::fs::remove_dir(&self.marker).map_err(|error| NetworkError::file("remove", &self.marker, error))
     }
 
-    async fn load_if_due(&mut self, wanted: BTreeMap<Family, Rules>) -> Result<(), String> {
-        if !is_privileged() {
-            return Err("its agent may not change the network; run it as root, with CAP_NET_ADMIN".to_owned());
-        }
+    async fn load_if_due(&mut self, wanted: BTreeMap<IpFamily, Rules>) -> Result<(), NetworkError> {
+        may_change()?;
         if self.loaded.is_due(&wanted).is_none() {
             return self.loaded.result();
         }
@@ -81,7 +84,7 @@ pub(super) fn traffic_by_app(leases: &Leases) -> BTreeMap<Name, AppTraffic> {
 }
 
 /// A kernel can be started without IPv6.
-fn families() -> impl Iterator<Item = Family> {
+fn families() -> impl Iterator<Item = IpFamily> {
     let has_ipv6 = Path::new("/proc/net/if_inet6").exists();
-    [Family::V4].into_iter().chain(has_ipv6.then_some(Family::V6))
+    [IpFamily::V4].into_iter().chain(has_ipv6.then_some(IpFamily::V6))
 }

@@ -4,19 +4,20 @@ use super::loaded::{Loaded, RETRY, VERIFY};
 use super::probe::Probed;
 use super::sandbox::{SandboxRules, traffic_by_app};
 use crate::client::wireguard::WireGuard;
-use crate::client::{ip, iptables};
+use crate::client::{ip, iptables, may_change};
 use crate::decide::chains::Rules;
-use crate::decide::family::Family;
+use crate::decide::family::IpFamily;
 use crate::decide::firewall::{self, moved};
 use crate::decide::sandbox::SandboxInputs;
 use crate::decide::wireguard::Config;
+use crate::error::NetworkError;
 use crate::{Network, preflight};
 use regrow_agent::Ticker;
+use regrow_api::AgentError;
 use regrow_control::features::network::{NetworkSnapshot, NodeRouting, NodeSandboxes};
 use regrow_control::reconcile::Command;
 use regrow_model::link::{self, CallOrigin, ContainerAddress, NAMED};
 use regrow_model::tunnel::TunnelState;
-use regrow_node::links::is_privileged;
 use regrow_node::port::try_bind;
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
@@ -129,7 +130,12 @@ impl NodeSetup {
         };
         for ((address, caller), verdict) in &mut routing.served {
             let needs_rules = *caller == CallOrigin::Container || !routing.links[address].members.is_empty();
-            *verdict = verdict.clone().and(local.clone()).and(if needs_rules { rules.clone() } else { Ok(()) });
+            let of_rules = rules.as_ref().err().filter(|_| needs_rules);
+            if verdict.is_ok()
+                && let Some(error) = local.as_ref().err().or(of_rules)
+            {
+                *verdict = Err(error.to_string());
+            }
         }
         let (routing, before) = (Arc::new(routing), self.network.routing.borrow().clone());
         if before.as_ref() != Some(&routing) {
@@ -141,7 +147,7 @@ impl NodeSetup {
         let reported = self.report(snapshot, state).await;
         // The other failures are reported with the instances or the tunnel that they concern.
         ticker.report(&reported);
-        knows_containers && [confined, local, rules, tunnel, reported].iter().all(Result::is_ok)
+        knows_containers && reported.is_ok() && [confined, local, rules, tunnel].iter().all(Result::is_ok)
     }
 
     /// While Docker does not answer, its containers are taken to be where they were.
@@ -154,7 +160,7 @@ impl NodeSetup {
         self.are_containers_current
     }
 
-    async fn load_local(&mut self, addresses: BTreeSet<Ipv4Addr>) -> Result<(), String> {
+    async fn load_local(&mut self, addresses: BTreeSet<Ipv4Addr>) -> Result<(), NetworkError> {
         let Some(was_loaded) = self.local.is_due(&addresses) else { return self.local.result() };
         let is_whole = was_loaded && addresses.iter().all(|address| try_bind((*address, 0).into()).is_ok());
         let result = match may_change() {
@@ -165,24 +171,24 @@ impl NodeSetup {
         self.local.set(addresses, result)
     }
 
-    async fn load_rules(&mut self, rules: Option<Rules>) -> Result<(), String> {
+    async fn load_rules(&mut self, rules: Option<Rules>) -> Result<(), NetworkError> {
         let Some(was_loaded) = self.rules.is_due(&rules) else { return self.rules.result() };
         let load = async {
             match &rules {
                 Some(rules) => {
                     self.begin()?;
-                    iptables::load(Family::V4, &self.network.id, rules, was_loaded.then_some(rules)).await
+                    iptables::load(IpFamily::V4, &self.network.id, rules, was_loaded.then_some(rules)).await
                 }
                 None if was_loaded || !self.folder.exists() => Ok(()),
                 // If they could not be loaded, they cannot be removed either.
-                None => iptables::remove(Family::V4, &self.network.id).await.or(Ok(())),
+                None => iptables::remove(IpFamily::V4, &self.network.id).await.or(Ok(())),
             }
         };
         let result = load.await;
         self.rules.set(rules, result)
     }
 
-    async fn load_tunnel(&mut self, config: Option<Config>, node: &str) -> Result<(), String> {
+    async fn load_tunnel(&mut self, config: Option<Config>, node: &str) -> Result<(), NetworkError> {
         let Some(was_loaded) = self.tunnel.is_due(&config) else { return self.tunnel.result() };
         let result = match &config {
             Some(config) => {
@@ -200,7 +206,7 @@ impl NodeSetup {
         &mut self,
         snapshot: &NetworkSnapshot,
         config: Option<&Config>,
-        tunnel: &Result<(), String>,
+        tunnel: &Result<(), NetworkError>,
     ) -> Option<TunnelState> {
         let mut state = TunnelState::default();
         let result = async {
@@ -213,15 +219,15 @@ impl NodeSetup {
             state.key = Some(self.wireguard.keys().await?.1.clone());
             tunnel.clone()?;
             Probed { reached: state.reached, problem: state.peer_problem } = self.network.probed.borrow().clone();
-            Ok(true)
+            Ok::<_, NetworkError>(true)
         };
         match result.await {
             Ok(takes_part) => takes_part.then_some(state),
-            Err(why) => Some(TunnelState { problem: Some(why), ..state }),
+            Err(why) => Some(TunnelState { problem: Some(why.to_string()), ..state }),
         }
     }
 
-    async fn check_fitness(&mut self, settings: &regrow_model::spec::NodeNetwork) -> Result<(), String> {
+    async fn check_fitness(&mut self, settings: &regrow_model::spec::NodeNetwork) -> Result<(), NetworkError> {
         if self.fitness.is_due(settings).is_none() {
             return self.fitness.result();
         }
@@ -230,24 +236,19 @@ impl NodeSetup {
         self.fitness.set(settings.clone(), result)
     }
 
-    async fn report(&self, snapshot: &NetworkSnapshot, state: Option<TunnelState>) -> Result<(), String> {
+    async fn report(&self, snapshot: &NetworkSnapshot, state: Option<TunnelState>) -> Result<(), AgentError> {
         let agent = &self.network.agent;
         if snapshot.reported.as_deref() == state.as_ref() {
             return Ok(());
         }
-        agent.check_store().map_err(|error| error.to_string())?;
+        agent.check_store()?;
         let answer = timeout(ANSWER_MAX, agent.ask(Command::Tunnel(agent.node.clone(), state))).await;
-        answer.map_err(|_| "the store does not answer".to_owned())?.map(drop).map_err(|error| error.to_string())
+        answer.map_err(|_| AgentError::Unavailable("the store does not answer".to_owned()))?.map(drop)
     }
 
     /// Notes on the disk that the kernel is about to be changed.
-    fn begin(&self) -> Result<(), String> {
+    fn begin(&self) -> Result<(), NetworkError> {
         may_change()?;
-        std::fs::create_dir_all(&self.folder)
-            .map_err(|error| format!("cannot create {}: {error}", self.folder.display()))
+        std::fs::create_dir_all(&self.folder).map_err(|error| NetworkError::file("create", &self.folder, error))
     }
-}
-
-pub(crate) fn may_change() -> Result<(), String> {
-    if is_privileged() { Ok(()) } else { Err("its agent may not change the network; run it as root".to_owned()) }
 }

@@ -1,6 +1,6 @@
 //! The chains that see all packets of the node. They find the sandbox that has sent a packet, and pass on only its packets.
 
-use super::writer::{RuleWriter, Step, sent_by};
+use super::writer::{ChainName, RuleWriter, sent_by};
 use crate::decide::chains::Chain;
 use regrow_model::sandbox::{BRIDGE_PREFIX, COMMON_GROUP_ID, bridge_prefix};
 
@@ -12,8 +12,8 @@ impl RuleWriter<'_> {
     pub(super) fn hooks(&self) -> Vec<Chain> {
         let is_sandboxed = format!("-m owner --gid-owner {COMMON_GROUP_ID} --suppl-groups");
         vec![
-            Chain::new("mangle", "SENT", &["OUTPUT"], vec![self.go_to(Step::Process, &is_sandboxed)]),
-            Step::Process.chain(self.sent_by_processes()),
+            Chain::new("mangle", "SENT", &["OUTPUT"], vec![self.go_to(ChainName::Process, &is_sandboxed)]),
+            ChainName::Process.chain(self.sent_by_processes()),
             Chain::new("mangle", "RECEIVED", &["INPUT", "FORWARD"], self.received()),
         ]
     }
@@ -24,11 +24,11 @@ impl RuleWriter<'_> {
         rules.extend([
             // Such a packet can have no mark.
             "-m conntrack --ctstate INVALID,UNTRACKED -j DROP".to_owned(),
-            self.go_to(Step::Reply, "-m conntrack --ctdir REPLY"),
+            self.go_to(ChainName::Reply, "-m conntrack --ctdir REPLY"),
             SKIP_UNLESS_NEW.to_owned(),
         ]);
-        rules.extend(self.apps.keys().map(|app| self.call(Step::of_app(app), &sent_by(app))));
-        rules.push(self.call(Step::Target, ""));
+        rules.extend(self.apps.keys().map(|app| self.call(ChainName::of_app(app), &sent_by(app))));
+        rules.push(self.call(ChainName::Target, ""));
         rules.extend(self.calls_within_an_app());
         rules
     }
@@ -47,10 +47,10 @@ impl RuleWriter<'_> {
         let with_containers = self.apps.iter().filter(|(_, traffic)| !traffic.container_groups.is_empty());
         callers.extend(with_containers.map(|(app, _)| (app, format!("-i {}+", bridge_prefix(app)))));
         for (app, is_caller) in callers {
-            rules.push(self.call(Step::of_app(app), &is_caller));
-            rules.push(self.go_to(Step::Target, &is_caller));
+            rules.push(self.call(ChainName::of_app(app), &is_caller));
+            rules.push(self.go_to(ChainName::Target, &is_caller));
         }
-        rules.push(self.go_to(Step::Target, &format!("-i {BRIDGE_PREFIX}+")));
+        rules.push(self.go_to(ChainName::Target, &format!("-i {BRIDGE_PREFIX}+")));
         rules.push(self.deny_routed_strangers());
         rules
     }

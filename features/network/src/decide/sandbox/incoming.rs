@@ -1,7 +1,7 @@
 //! The calls to an app. Only this node and its peers in the private network reach it, at whatever port it listens.
 
 use super::verdict::ANY_MARK;
-use super::writer::{RuleWriter, Step, called_ports, sent_by};
+use super::writer::{ChainName, RuleWriter, called_ports, sent_by};
 use crate::decide::chains::Chain;
 use regrow_control::features::network::InstancePort;
 use regrow_model::Name;
@@ -15,12 +15,12 @@ const TUNNEL: &str = "regrow+";
 
 impl RuleWriter<'_> {
     pub(super) fn incoming(&self) -> Vec<Chain> {
-        vec![Step::Reply.chain(self.replies()), Step::Listener.chain(self.drop_foreign_listeners())]
+        vec![ChainName::Reply.chain(self.replies()), ChainName::Listener.chain(self.drop_foreign_listeners())]
     }
 
     /// Before version 28, Docker forwards the packets of a neighbour who has a route to the container.
     pub(super) fn deny_routed_strangers(&self) -> String {
-        self.go_to(Step::Deny, &format!("-o {BRIDGE_PREFIX}+ -m conntrack ! --ctstate DNAT"))
+        self.go_to(ChainName::Deny, &format!("-o {BRIDGE_PREFIX}+ -m conntrack ! --ctstate DNAT"))
     }
 
     /// The kernel knows the owner only of a packet that is sent, so the response decides.
@@ -28,9 +28,9 @@ impl RuleWriter<'_> {
         let mut rules = Vec::new();
         for app in self.apps.keys() {
             let is_own_call = format!("-m connmark --mark {} {}", user_id(app, None), sent_by(app));
-            rules.push(self.go_to(Step::Allow, &is_own_call));
+            rules.push(self.go_to(ChainName::Allow, &is_own_call));
         }
-        rules.push(self.call(Step::Listener, "-p tcp"));
+        rules.push(self.call(ChainName::Listener, "-p tcp"));
         // The call of another sandbox has its verdict already.
         rules.push(format!("-m connmark --mark {ANY_MARK} -j RETURN"));
         rules.extend(["lo", TUNNEL].map(|interface| format!("-o {interface} -j RETURN")));
@@ -38,9 +38,9 @@ impl RuleWriter<'_> {
         rules.extend(self.calls_by_name().map(|call| format!("{call} -j RETURN")));
         for (app, traffic) in &self.apps {
             let ports = self.public_ports(app, &traffic.firewall).into_iter().flat_map(called_ports);
-            rules.extend(ports.map(|ports| self.go_to(Step::Allow, &format!("{ports} {}", sent_by(app)))));
+            rules.extend(ports.map(|ports| self.go_to(ChainName::Allow, &format!("{ports} {}", sent_by(app)))));
         }
-        rules.push(self.go_to(Step::Deny, "-p tcp"));
+        rules.push(self.go_to(ChainName::Deny, "-p tcp"));
         // A mark would last, and this can be the packet of a tunnel that is newer than the rules.
         rules.push("-j DROP".to_owned());
         rules

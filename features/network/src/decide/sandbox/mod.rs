@@ -14,13 +14,13 @@ pub(crate) use tunnels::tunnel_ports;
 pub(crate) use writer::SandboxInputs;
 
 use super::chains::Rules;
-use super::family::Family;
+use super::family::IpFamily;
 use std::collections::BTreeSet;
 use writer::RuleWriter;
 
 impl SandboxInputs<'_> {
     /// `id`: that of the chains. `tunnel_ports`: see [`tunnel_ports`].
-    pub(crate) fn rules(&self, id: &str, family: Family, tunnel_ports: &BTreeSet<u16>) -> Rules {
+    pub(crate) fn rules(&self, id: &str, family: IpFamily, tunnel_ports: &BTreeSet<u16>) -> Rules {
         let writer = RuleWriter {
             id,
             family,

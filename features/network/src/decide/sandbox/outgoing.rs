@@ -1,9 +1,9 @@
 //! The calls of an app. It reaches itself, the services in its spec, the routes, DNS and the outside.
 
 use super::verdict::DENIED;
-use super::writer::{RuleWriter, Step, TO_THIS_NODE, called_address, called_ports, sent_by};
+use super::writer::{ChainName, RuleWriter, TO_THIS_NODE, called_address, called_ports, sent_by};
 use crate::decide::chains::Chain;
-use crate::decide::family::Family;
+use crate::decide::family::IpFamily;
 use regrow_model::Name;
 use regrow_model::link::{self, ServiceLink};
 use regrow_model::sandbox::{AppTraffic, BRIDGE_PREFIX, bridge_prefix, user_id};
@@ -23,12 +23,13 @@ const EPHEMERAL_PORT_MIN: u16 = 32_768;
 impl RuleWriter<'_> {
     pub(super) fn outgoing(&self) -> Vec<Chain> {
         let mut chains = vec![
-            Step::NodePort.chain(self.allow_node_port()),
-            Step::Target.chain(self.deny_protected_targets()),
-            Step::Node.chain(self.deny_all_but_routes()),
-            Step::OwnPort.chain(self.mark_as_pending()),
+            ChainName::NodePort.chain(self.allow_node_port()),
+            ChainName::Target.chain(self.deny_protected_targets()),
+            ChainName::Node.chain(self.deny_all_but_routes()),
+            ChainName::OwnPort.chain(self.mark_as_pending()),
         ];
-        chains.extend(self.apps.iter().map(|(app, traffic)| Step::of_app(app).chain(self.allow_app(app, traffic))));
+        chains
+            .extend(self.apps.iter().map(|(app, traffic)| ChainName::of_app(app).chain(self.allow_app(app, traffic))));
         chains
     }
 
@@ -37,7 +38,7 @@ impl RuleWriter<'_> {
     /// A datagram has its effect without a response. It may therefore go only to ports that no server chooses.
     pub(super) fn calls_within_an_app(&self) -> [String; 2] {
         ["-p tcp".to_owned(), format!("-p udp --dport {EPHEMERAL_PORT_MIN}:65535")]
-            .map(|ports| self.go_to(Step::OwnPort, &format!("{ports} {TO_THIS_NODE} -m connmark --mark {DENIED}")))
+            .map(|ports| self.go_to(ChainName::OwnPort, &format!("{ports} {TO_THIS_NODE} -m connmark --mark {DENIED}")))
     }
 
     fn mark_as_pending(&self) -> Vec<String> {
@@ -56,16 +57,16 @@ impl RuleWriter<'_> {
         if traffic.firewall.metadata {
             allowed.extend(self.metadata());
         }
-        let mut rules = Vec::from_iter(allowed.iter().map(|target| self.go_to(Step::Allow, target)));
+        let mut rules = Vec::from_iter(allowed.iter().map(|target| self.go_to(ChainName::Allow, target)));
         let node_ports = traffic.firewall.node_ports.iter().copied().flat_map(called_ports);
-        rules.extend(node_ports.map(|ports| self.go_to(Step::NodePort, &ports)));
+        rules.extend(node_ports.map(|ports| self.go_to(ChainName::NodePort, &ports)));
         rules
     }
 
     /// Any other port at these addresses leads to the node itself.
     fn link_targets(&self, address: Ipv4Addr, link: &ServiceLink, firewall: &Firewall) -> Vec<String> {
         let mut targets = self.socket(Some(address.into()), link::PORT);
-        if self.family == Family::V4 {
+        if self.family == IpFamily::V4 {
             // All calls of a container to a service are translated, and end at its instances.
             targets.push(format!("{} --ctstate DNAT", called_address(address)));
         }
@@ -77,7 +78,7 @@ impl RuleWriter<'_> {
                 targets.extend(self.socket(Some(own_address), endpoint.port));
             }
             let named = link::instance_address(address, &endpoint.instance);
-            let Some(target) = routing.instances.get(&named).filter(|_| self.family == Family::V4) else { continue };
+            let Some(target) = routing.instances.get(&named).filter(|_| self.family == IpFamily::V4) else { continue };
             if routing.containers.get(&link.service).is_some_and(|all| all.contains_key(&endpoint.instance)) {
                 targets.push(called_address(named));
             } else {
@@ -93,23 +94,23 @@ impl RuleWriter<'_> {
     /// The addresses of services are the node's own too, but lead to other apps.
     fn allow_node_port(&self) -> Vec<String> {
         let mut rules = Vec::from_iter(self.calls_by_name().map(|target| format!("{target} -j RETURN")));
-        rules.extend(self.nodes().iter().map(|target| self.go_to(Step::Allow, target)));
+        rules.extend(self.nodes().iter().map(|target| self.go_to(ChainName::Allow, target)));
         rules
     }
 
     fn deny_protected_targets(&self) -> Vec<String> {
-        let deny = |target: String| self.go_to(Step::Deny, &target);
+        let deny = |target: String| self.go_to(ChainName::Deny, &target);
         let mut rules = Vec::from_iter(self.calls_by_name().map(deny));
         rules.extend(called_ports(Ports::only(DNS_PORT)).map(|port| format!("{port} -j RETURN")));
         rules.extend(self.metadata().map(deny));
-        rules.extend(self.nodes().iter().map(|target| self.go_to(Step::Node, target)));
+        rules.extend(self.nodes().iter().map(|target| self.go_to(ChainName::Node, target)));
         rules.extend([BRIDGE_PREFIX, "docker", "podman", "cni-podman"].map(|prefix| deny(format!("-o {prefix}+"))));
         rules.extend(self.containers(|_| true).iter().map(|address| deny(format!("-d {address}"))));
         // The node's own programs receive these too.
         rules.push(deny("-m addrtype --dst-type MULTICAST".to_owned()));
         let on_the_link = match self.family {
-            Family::V4 => "-m addrtype --dst-type BROADCAST",
-            Family::V6 => "-d fe80::/10",
+            IpFamily::V4 => "-m addrtype --dst-type BROADCAST",
+            IpFamily::V6 => "-d fe80::/10",
         };
         rules.push(deny(on_the_link.to_owned()));
         rules
@@ -121,7 +122,7 @@ impl RuleWriter<'_> {
         let mut nodes = [TO_THIS_NODE, is_published_by_docker].map(str::to_owned).to_vec();
         let others = self.inputs.sandboxes.node_addresses.iter().filter(|address| self.family.has(**address));
         nodes.extend(others.map(|address| format!("-d {address}")));
-        if self.family == Family::V4 {
+        if self.family == IpFamily::V4 {
             nodes.extend(self.inputs.network.own_tunnel().map(|own| format!("-d {}", own.range)));
         }
         nodes
@@ -130,16 +131,16 @@ impl RuleWriter<'_> {
     fn deny_all_but_routes(&self) -> Vec<String> {
         let ports = self.inputs.sandboxes.route_ports.iter();
         let mut rules = Vec::from_iter(
-            ports.map(|port| self.go_to(Step::Allow, &format!("-p tcp -m conntrack --ctorigdstport {port}"))),
+            ports.map(|port| self.go_to(ChainName::Allow, &format!("-p tcp -m conntrack --ctorigdstport {port}"))),
         );
-        rules.push(self.go_to(Step::Deny, ""));
+        rules.push(self.go_to(ChainName::Deny, ""));
         rules
     }
 
     fn metadata(&self) -> impl Iterator<Item = String> {
         let ranges = match self.family {
-            Family::V4 => METADATA_V4,
-            Family::V6 => METADATA_V6,
+            IpFamily::V4 => METADATA_V4,
+            IpFamily::V6 => METADATA_V6,
         };
         ranges.iter().map(|range| format!("-d {range}"))
     }

@@ -2,7 +2,7 @@
 //!
 //! An allowance overrides a denial, so that the rules of several agents on one machine add up.
 
-use super::writer::{Step, TO_THIS_NODE};
+use super::writer::{ChainName, TO_THIS_NODE};
 use crate::decide::chains::Chain;
 use regrow_model::sandbox::USER_IDS;
 
@@ -17,8 +17,8 @@ const _: () = assert!(USER_IDS.start >> 28 == 7 && USER_IDS.end >> 28 == 7, "an 
 
 pub(super) fn chains() -> Vec<Chain> {
     vec![
-        Step::Allow.chain(vec![format!("-j CONNMARK --set-xmark {ALLOWED}")]),
-        Step::Deny.chain(vec![format!("-m connmark ! --mark {ANY_MARK} -j CONNMARK --set-xmark {DENIED}")]),
+        ChainName::Allow.chain(vec![format!("-j CONNMARK --set-xmark {ALLOWED}")]),
+        ChainName::Deny.chain(vec![format!("-m connmark ! --mark {ANY_MARK} -j CONNMARK --set-xmark {DENIED}")]),
         Chain::new("filter", "REFUSE", &["INPUT", "FORWARD", "OUTPUT"], refuse()),
         Chain::new("mangle", "DISCARD", &["POSTROUTING"], discard()),
     ]

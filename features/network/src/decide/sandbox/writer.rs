@@ -1,7 +1,7 @@
 //! The inputs, the names of chains and the matches that all parts of the rules share.
 
 use crate::decide::chains::{Chain, full_name};
-use crate::decide::family::Family;
+use crate::decide::family::IpFamily;
 use crate::decide::firewall::ALL;
 use regrow_control::features::network::{InstancePort, NetworkSnapshot, NodeRouting, NodeSandboxes};
 use regrow_model::Name;
@@ -25,7 +25,7 @@ pub(crate) struct SandboxInputs<'a> {
 /// Writes the chains of one family.
 pub(super) struct RuleWriter<'a> {
     pub(super) id: &'a str,
-    pub(super) family: Family,
+    pub(super) family: IpFamily,
     pub(super) inputs: &'a SandboxInputs<'a>,
     pub(super) tunnel_ports: &'a BTreeSet<u16>,
     pub(super) apps: BTreeMap<Name, AppTraffic>,
@@ -34,7 +34,7 @@ pub(super) struct RuleWriter<'a> {
 
 /// The chains that rules jump to.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Step {
+pub(super) enum ChainName {
     Process,
     App(u32),
     NodePort,
@@ -50,7 +50,7 @@ pub(super) enum Step {
 impl RuleWriter<'_> {
     pub(super) fn containers(&self, is_wanted: impl Fn(&ContainerAddress) -> bool) -> BTreeSet<Ipv4Addr> {
         let wanted =
-            self.inputs.containers.iter().filter(|container| self.family == Family::V4 && is_wanted(container));
+            self.inputs.containers.iter().filter(|container| self.family == IpFamily::V4 && is_wanted(container));
         wanted.flat_map(|container| container.addresses.iter().copied()).collect()
     }
 
@@ -60,28 +60,28 @@ impl RuleWriter<'_> {
 
     /// The match for the addresses of all services and instances.
     pub(super) fn calls_by_name(&self) -> Option<String> {
-        (self.family == Family::V4).then(|| called_address(ALL))
+        (self.family == IpFamily::V4).then(|| called_address(ALL))
     }
 
     /// A rule after which the chain goes on.
-    pub(super) fn call(&self, step: Step, matches: &str) -> String {
-        format!("{matches} -j {}", full_name(self.id, &step.name()))
+    pub(super) fn call(&self, chain: ChainName, matches: &str) -> String {
+        format!("{matches} -j {}", full_name(self.id, &chain.name()))
     }
 
     /// A rule that ends its chain if it matches.
-    pub(super) fn go_to(&self, step: Step, matches: &str) -> String {
-        format!("{matches} -g {}", full_name(self.id, &step.name()))
+    pub(super) fn go_to(&self, chain: ChainName, matches: &str) -> String {
+        format!("{matches} -g {}", full_name(self.id, &chain.name()))
     }
 }
 
-impl Step {
-    pub(super) fn of_app(app: &Name) -> Step {
-        Step::App(user_id(app, None))
+impl ChainName {
+    pub(super) fn of_app(app: &Name) -> ChainName {
+        ChainName::App(user_id(app, None))
     }
 
     pub(super) fn name(self) -> String {
         match self {
-            Step::App(id) => id.to_string(),
+            ChainName::App(id) => id.to_string(),
             named => format!("{named:?}").to_uppercase(),
         }
     }
