@@ -37,6 +37,13 @@ inserted=$(rules)
 iptables -t mangle -F
 soon is "$inserted" rules
 
+# A further app starts right after a reload of the firewall. Its rules must not be inserted into chains that no packet reaches.
+mkdir wiki
+echo "worker: bash -c 'exec 3<>/dev/tcp/127.0.0.1/9200' || echo the port is closed; sleep 999" >wiki/Procfile
+iptables -t mangle -F OUTPUT
+regrow deploy -C wiki
+soon has 'the port is closed' regrow logs --app wiki
+
 has "$PWD/n1-apps" cat /proc/mounts
 regrow down
 wait $agent_pid

@@ -15,6 +15,13 @@ pub(crate) async fn load(
     rules: &Rules,
     loaded: Option<&Rules>,
 ) -> Result<(), NetworkError> {
+    if let Some(insertions) = loaded.filter(|loaded| *loaded != rules).and_then(|loaded| rules.insertions(id, loaded)) {
+        tracing::debug!("inserting rules into the chains REGROW-{id}-… with {}", family.program());
+        match restore(family, &insertions).await {
+            Ok(()) => return Ok(()),
+            Err(error) => tracing::debug!("all rules are loaded instead: {error}"),
+        }
+    }
     let text = save(family).await?;
     let saved = SavedRules::parse(&text);
     let intact = loaded.filter(|loaded| loaded.seem_loaded(id, &saved));
@@ -25,8 +32,7 @@ pub(crate) async fn load(
         tracing::info!("iptables has lost some of Regrow's rules, which are loaded again");
     }
     tracing::debug!("loading the chains REGROW-{id}-… with {}", family.program());
-    let insertions = intact.and_then(|intact| rules.insertions(id, intact));
-    restore(family, &insertions.unwrap_or_else(|| rules.script(id, &saved))).await
+    restore(family, &rules.script(id, &saved)).await
 }
 
 pub(crate) async fn remove(family: IpFamily, id: &str) -> Result<(), NetworkError> {

@@ -42,14 +42,17 @@ impl Rules {
     /// The same as [`Rules::script`] for a kernel that has the `loaded` rules; `None`: one of them must be removed.
     ///
     /// This is several times as fast: before the kernel frees a rule, it waits until no CPU reads it.
+    /// The script fails if a jump to the chains is missing, as after a reload of the firewall, so it needs no `iptables-save`.
     pub(crate) fn insertions(&self, id: &str, loaded: &Rules) -> Option<String> {
         let mut unseen: BTreeMap<&str, &Chain> = loaded.0.iter().map(|chain| (chain.name.as_str(), chain)).collect();
         let mut script = String::new();
         for table in TABLES {
+            let mut checks = Vec::new();
             let mut declarations = Vec::new();
             let mut insertions = Vec::new();
             for chain in self.0.iter().filter(|chain| chain.table == table) {
                 let name = full_name(id, &chain.name);
+                checks.extend(chain.hooks.iter().map(|hook| format!("-C {hook} -j {name}")));
                 let old = unseen.remove(chain.name.as_str());
                 if old.is_none() {
                     declarations.push(format!(":{name} - [0:0]"));
@@ -57,7 +60,7 @@ impl Rules {
                 let added = chain.added_since(old)?;
                 insertions.extend(added.iter().map(|(position, rule)| format!("-I {name} {position} {rule}")));
             }
-            script += &transaction(table, &[declarations, insertions].concat());
+            script += &transaction(table, &[checks, declarations, insertions].concat());
         }
         unseen.is_empty().then_some(script)
     }
