@@ -25,7 +25,17 @@ cat >>shop/regrow.yaml <<'END'
 END
 has 'rolled back.*Connection refused.*hint: .*node_ports' exits 1 deploy
 echo 'firewall: {node_ports: [9200]}' >>shop/regrow.yaml
-deploy
+lacks 'removed exception' deploy
+
+# The removal of an exception comes with a warning, closes the port in the end, and can be rolled back.
+calls_program() { regrow shell --app shop web -- bash -c 'exec 3<>/dev/tcp/127.0.0.1/9200'; }
+calls_program
+sed -i '/^firewall/d' shop/regrow.yaml
+has 'warning: the removed exception of .firewall.node_ports' deploy --dry-run
+has 'warning: the removed exception' deploy
+soon has 'Connection refused' exits 1 calls_program
+regrow rollback --app shop
+calls_program
 
 # The rules of a further app are inserted, and end up where a whole load puts them.
 mkdir blog

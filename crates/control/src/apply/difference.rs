@@ -18,6 +18,9 @@ pub struct Difference {
     /// Of a group, the warnings about its data.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub data_risks: Vec<DataRisk>,
+    /// Of one group of an app, the keys of `firewall` that lose an exception. The release's checks cannot notice the loss.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub narrowed_firewall: Vec<String>,
 }
 
 /// What happens to an object.
@@ -35,7 +38,7 @@ pub enum Verb {
 impl Difference {
     /// A difference without warnings.
     pub fn new(object: Ref, verb: Verb, fields: Vec<String>) -> Difference {
-        Difference { object, verb, fields, data_risks: Vec::new() }
+        Difference { object, verb, fields, data_risks: Vec::new(), narrowed_firewall: Vec::new() }
     }
 
     /// Compares the JSON forms of what is there and what is wanted.
@@ -66,6 +69,13 @@ impl fmt::Display for Difference {
         };
         writeln!(f, "{sign} {}", self.object)?;
         self.fields.iter().try_for_each(|field| writeln!(f, "    {field}"))?;
+        for key in &self.narrowed_firewall {
+            writeln!(
+                f,
+                "    warning: the removed exception of `firewall.{key}` holds until the old instances have stopped, so this release can pass and then fail"
+            )?;
+            writeln!(f, "      check the app afterwards; `regrow rollback` restores the exception")?;
+        }
         self.data_risks.iter().try_for_each(|risk| writeln!(f, "    warning: {risk}"))
     }
 }

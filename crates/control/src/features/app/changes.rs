@@ -101,6 +101,7 @@ impl Deploy<'_> {
         applied.recorded.changes.extend(retried);
         data::follow(self.view, &mut applied, cause);
         self.warn_of_shared_data(&mut applied);
+        self.warn_of_narrowed_firewall(release, &mut applied.differences);
         applied
     }
 }

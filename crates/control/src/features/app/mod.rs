@@ -20,6 +20,7 @@ pub mod domains;
 mod drift;
 mod edit;
 pub(crate) mod error;
+mod firewall;
 mod health;
 mod history;
 mod inputs;

@@ -1,0 +1,33 @@
+//! The warning for a release that removes an exception of its `firewall`.
+//!
+//! Old and new instances have the same user, so a node allows the exceptions of both until the last old one has stopped.
+
+use super::deploy::Deploy;
+use crate::apply::difference::Difference;
+use regrow_model::Kind;
+use regrow_model::app::Release;
+use regrow_model::spec::{Firewall, Ports};
+use std::collections::BTreeSet;
+
+impl Deploy<'_> {
+    pub(super) fn warn_of_narrowed_firewall(self, release: &Release, differences: &mut [Difference]) {
+        let Some((old, new)) = firewall_of(self.current()).zip(firewall_of(release)) else { return };
+        let is_group = |difference: &&mut Difference| difference.object.kind == Kind::Group;
+        let Some(difference) = differences.iter_mut().rfind(is_group) else { return };
+        let narrowed = [
+            ("node_ports", !covers(&new.node_ports, &old.node_ports)),
+            ("public_ports", !covers(&new.public_ports, &old.public_ports)),
+            ("metadata", old.metadata && !new.metadata),
+        ];
+        let keys = narrowed.into_iter().filter(|(_, is_narrowed)| *is_narrowed);
+        difference.narrowed_firewall = keys.map(|(key, _)| key.to_owned()).collect();
+    }
+}
+
+fn firewall_of(release: &Release) -> Option<&Firewall> {
+    release.groups().find_map(|(_, group)| Some(&group.app_sandbox.as_ref()?.firewall))
+}
+
+fn covers(new: &BTreeSet<Ports>, old: &BTreeSet<Ports>) -> bool {
+    old.iter().all(|old| new.iter().any(|new| new.first <= old.first && old.last <= new.last))
+}
