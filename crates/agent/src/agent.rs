@@ -153,8 +153,7 @@ impl Agent {
     /// Waits until the loop has published the effects of all messages before.
     pub(crate) async fn until_published(&self) -> Result<(), AgentError> {
         let (sender, published) = oneshot::channel();
-        self.inbox.send(Message::AfterPublishing(sender)).await.map_err(|_| ending())?;
-        published.await.map_err(|_| ending())
+        self.call_loop(Message::AfterPublishing(sender), published).await
     }
 
     /// The outage of the store, if it does not answer now.
@@ -188,8 +187,7 @@ impl Agent {
     /// Gives the loop a command as it is.
     pub async fn ask(&self, command: Command) -> Result<Answer, AgentError> {
         let (sender, answer) = oneshot::channel();
-        self.inbox.send(Message::Ask(Box::new(command), sender)).await.map_err(|_| ending())?;
-        answer.await.map_err(|_| ending())?.map_err(|error| match error {
+        self.call_loop(Message::Ask(Box::new(command), sender), answer).await?.map_err(|error| match error {
             CommandError::Order(error) => order(&error),
             CommandError::Store(_) | CommandError::Contention(_) => AgentError::Unavailable(error.to_string()),
         })
@@ -202,8 +200,17 @@ impl Agent {
     ) -> Result<T, AgentError> {
         let (sender, answer) = oneshot::channel();
         let message = Message::Look(Box::new(move |reconciler| drop(sender.send(look(reconciler)))));
+        self.call_loop(message, answer).await
+    }
+
+    async fn call_loop<T>(&self, message: Message, answer: oneshot::Receiver<T>) -> Result<T, AgentError> {
         self.inbox.send(message).await.map_err(|_| ending())?;
-        answer.await.map_err(|_| ending())
+        tokio::select! {
+            biased;
+            answer = answer => answer.map_err(|_| ending()),
+            // A message that is sent while the loop ends stays in the channel, and is never dropped.
+            () = self.inbox.closed() => Err(ending()),
+        }
     }
 }
 
