@@ -30,7 +30,7 @@ lacks 'removed exception' deploy
 # The removal of an exception comes with a warning, closes the port in the end, and can be rolled back.
 calls_program() { regrow shell --app shop web -- bash -c 'exec 3<>/dev/tcp/127.0.0.1/9200'; }
 calls_program
-sed -i '/^firewall/d' shop/regrow.yaml
+sed -i '/^firewall/d; s/exec 3<>[^;]*; //' shop/regrow.yaml
 has 'warning: the removed exception of .firewall.node_ports' deploy --dry-run
 has 'warning: the removed exception' deploy
 soon has 'Connection refused' exits 1 calls_program
