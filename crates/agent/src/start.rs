@@ -111,6 +111,7 @@ impl ListeningAgent {
             capacity: regrow_node::doctor::capacity(),
             worker: direct.is_none(),
             unprivileged: !regrow_node::links::is_privileged(),
+            architecture: Some(regrow_node::architecture()),
         };
         let data_slots = world.data_slots().unwrap_or_else(|error| {
             tracing::warn!("cannot read which instances have their data on this node: {error}");

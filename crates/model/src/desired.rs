@@ -44,6 +44,12 @@ pub struct Cluster {
     /// The private network between the nodes.
     #[serde(default, skip_serializing_if = "spec::NodeNetwork::is_default")]
     pub network: spec::NodeNetwork,
+    /// Where the nodes get the runtimes of apps.
+    #[serde(default, skip_serializing_if = "spec::Runtimes::is_default")]
+    pub runtimes: spec::Runtimes,
+    /// The logins of registries, by host.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub registries: BTreeMap<String, spec::Registry>,
     /// The change that wrote it.
     pub cause: CauseId,
     /// When.
@@ -66,10 +72,17 @@ impl Cluster {
             notify: spec.notify.clone(),
             chat: spec.chat.clone(),
             proxy: spec.proxy.clone(),
+            runtimes: spec.runtimes.clone(),
+            registries: spec.registries.clone(),
             network: spec.network.resolve(&spec::NodeNetwork::default()),
             cause,
             at,
         }
+    }
+
+    /// The login for an image whose group has none, with an absolute path to the password's file.
+    pub fn registry_for(&self, image: &str) -> Option<spec::Registry> {
+        Some(self.registries.get(crate::image::ImageName::of(image).host())?.in_folder(&self.root))
     }
 
     /// The settings in the form in which a plan compares them.
@@ -86,6 +99,8 @@ impl Cluster {
             pools,
             proxy,
             network,
+            runtimes,
+            registries,
             name: _,
             root: _,
             cause: _,
@@ -96,6 +111,7 @@ impl Cluster {
             store,
             {"access": access, "scripts": scripts, "notify": notify, "chat": chat, "logs": logs, "pools": pools},
             {"proxy": proxy, "network": network, "dashboards": dashboards},
+            {"runtimes": runtimes, "registries": registries},
         ])
     }
 }

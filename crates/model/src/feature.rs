@@ -88,10 +88,12 @@ pub enum Feature {
     Sandbox,
     /// Tokens and logins for single apps, and `previews.allow`.
     AppPermissions,
+    /// Builds on the nodes, `runtimes` and `registries`.
+    ServerBuilds,
 }
 
 impl Feature {
-    const ALL: [Feature; 39] = [
+    const ALL: [Feature; 40] = [
         Feature::CheckHeaders,
         Feature::CheckUser,
         Feature::NodeGoal,
@@ -131,6 +133,7 @@ impl Feature {
         Feature::AppSettings,
         Feature::Sandbox,
         Feature::AppPermissions,
+        Feature::ServerBuilds,
     ];
 
     /// Its name in records and messages.
@@ -163,6 +166,7 @@ impl Feature {
             Feature::AppSettings => "edition 2, env, domain, scale",
             Feature::Sandbox => "sandbox",
             Feature::AppPermissions => "permissions for one app",
+            Feature::ServerBuilds => "runtimes, registries",
             Feature::Decrypt => "deploy.decrypt",
             Feature::BudgetScope => "governor.budget.scope",
             Feature::CommitArchive => "commit archive",
@@ -217,6 +221,7 @@ impl Feature {
             | Feature::AppSettings
             | Feature::Sandbox
             | Feature::AppPermissions
+            | Feature::ServerBuilds
             | Feature::LogOptions
             | Feature::ContainerSettings
             | Feature::StoreReplace => node.features.contains(self.as_str()),
@@ -243,6 +248,7 @@ impl Feature {
                     cluster.governor.budget.scope.map(|_| Feature::BudgetScope),
                     (!cluster.dashboards.is_empty()).then_some(Feature::Dashboards),
                     cluster.scripts.values().any(|folder| !folder.assets.is_default()).then_some(Feature::ScriptAssets),
+                    (!cluster.runtimes.is_default() || !cluster.registries.is_empty()).then_some(Feature::ServerBuilds),
                     announces.then_some(Feature::DeployTopic),
                     cluster.access.has_options().then_some(Feature::LoginOptions),
                     cluster.access.has_apps().then_some(Feature::AppPermissions),

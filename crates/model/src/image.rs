@@ -36,6 +36,11 @@ impl<'a> ImageName<'a> {
         self.registry.filter(|host| !["docker.io", "index.docker.io"].contains(host))
     }
 
+    /// The key of its registry in a cluster's `registries`.
+    pub fn host(&self) -> &'a str {
+        self.other_registry().unwrap_or("docker.io")
+    }
+
     /// Whether two names are of one repository: `nginx` is `docker.io/library/nginx`.
     pub fn has_repository_of(&self, other: &ImageName<'_>) -> bool {
         self.normalized() == other.normalized()

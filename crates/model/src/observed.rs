@@ -48,6 +48,9 @@ pub struct Node {
     /// Its agent may not change the node's network: it lacks `CAP_NET_ADMIN`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unprivileged: bool,
+    /// As `uname -m` prints it. `None`: its agent is older than 0.3.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub architecture: Option<String>,
 }
 
 /// What the cluster takes a member of gossip for: `/regrow/observed/member/<name>`.

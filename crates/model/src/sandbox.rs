@@ -16,6 +16,11 @@ pub const COMMON_GROUP_ID: u32 = USER_IDS.start - 1;
 /// The start of the name of each bridge that is created for a sandboxed container.
 pub const BRIDGE_PREFIX: &str = "rgb";
 
+/// A release that the nodes have built is also at this path, as it was during its build.
+pub const APP_FOLDER: &str = "/app";
+/// The user who installs runtimes. Apps share them, so it is the user of no app.
+pub const INSTALLER_USER_ID: u32 = USER_IDS.start - 1;
+
 /// The key `sandbox` of a group or a job, as a release has resolved it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AppSandbox {
@@ -44,6 +49,18 @@ pub struct Sandbox {
     /// Paths of the node: its data, its files with secrets, or the artefacts of a run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub paths: Vec<String>,
+    /// It is a step of a build, and gives way to all instances.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub build: Option<BuildSandbox>,
+}
+
+/// The differences of a build's sandbox.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BuildSandbox {
+    /// All its processes are killed when they use more memory together.
+    pub memory_bytes: u64,
+    /// It runs as [`INSTALLER_USER_ID`], and may write to `/runtime` and `/tools`.
+    pub is_installer: bool,
 }
 
 /// The connections that some processes or containers of one app need on their node.
@@ -96,7 +113,8 @@ impl AppTraffic {
 impl Sandbox {
     /// That of the app's main user, for an object with the folder `root`.
     pub fn new(app: &AppSandbox, root: &str) -> Sandbox {
-        Sandbox { app: app.clone(), user: None, releases: Vec::new(), paths: Vec::new() }.with_release(root)
+        Sandbox { app: app.clone(), user: None, releases: Vec::new(), paths: Vec::new(), build: None }
+            .with_release(root)
     }
 
     /// Adds a folder, if it is a release of this app.
@@ -120,7 +138,12 @@ impl Sandbox {
 
     /// The id of its user.
     pub fn user_id(&self) -> u32 {
-        user_id(&self.app.name, self.user.as_deref())
+        if self.is_installer() { INSTALLER_USER_ID } else { user_id(&self.app.name, self.user.as_deref()) }
+    }
+
+    /// Whether it installs a runtime.
+    pub fn is_installer(&self) -> bool {
+        self.build.is_some_and(|build| build.is_installer)
     }
 
     /// The id of the app's main user, and of the group of all its users.

@@ -141,6 +141,8 @@ impl desired::Group {
         let spec::Group {
             provider,
             image: _,
+            build: _,
+            pull: _,
             registry: _,
             entrypoint,
             command,
@@ -225,6 +227,8 @@ impl desired::Group {
         let spec = spec::Group {
             provider: kept.provider,
             image: kept.image,
+            build: None,
+            pull: false,
             registry,
             entrypoint: kept.entrypoint,
             command: kept.command,

@@ -9,9 +9,11 @@ use regrow_model::{Kind, Name, Ref};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The keys of a group that the release command takes over.
-const INHERITED: [&str; 22] = [
+const INHERITED: [&str; 24] = [
     "provider",
     "image",
+    "build",
+    "pull",
     "registry",
     "entrypoint",
     "directory",
@@ -39,7 +41,7 @@ pub(super) fn expand(root: &mut Node, wrong: &mut Wrongs) {
     if let Some(app) = app.clone().filter(|_| root.member("cluster").is_none()) {
         members(root).into_iter().for_each(|sections| sections.push(member("cluster", app.clone())));
     }
-    for key in ["release", "build", "external", "sandbox", "firewall"]
+    for key in ["release", "build", "builder", "packages", "external", "sandbox", "firewall"]
         .into_iter()
         .filter_map(|key| root.member(key))
         .filter(|_| app.is_none())

@@ -77,6 +77,11 @@ impl Deployer {
         self.allowed.is_some()
     }
 
+    /// `None`: the caller has all.
+    pub fn privileges(&self) -> Option<&Privileges> {
+        self.allowed.as_ref()
+    }
+
     /// Refuses a release that needs further privileges.
     pub fn may_release(&self, deploy: Deploy<'_>, release: &Release) -> Result<(), Refusal> {
         let Some(allowed) = &self.allowed else { return Ok(()) };

@@ -11,6 +11,7 @@ use regrow_control::apply::{self, Resolved};
 use regrow_model::Name;
 use regrow_model::image::{ImageName, is_id};
 use regrow_model::spec::Registry;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// Nodes that are asked for an image at the same time.
@@ -30,9 +31,25 @@ impl DockerApi {
             let asked = (name.clone(), image.clone());
             if self.agent.inspect(move |it| apply::pinned(it.view(), &asked.0, &asked.1).is_none()).await? {
                 let registry = group.registry.as_ref().map(|registry| registry.in_folder(&resolved.root));
+                // The same `apply` can bring the login.
+                let of_spec = resolved.spec.registries.get(ImageName::of(image).host());
+                let registry = registry.or(of_spec.map(|registry| registry.in_folder(&resolved.root)));
                 let pinned = self.look_up(image, registry, false).await.map_err(|error| of_group(name, error))?;
                 resolved.images.insert(image.clone(), pinned);
             }
+        }
+        Ok(())
+    }
+
+    /// Looks up the images of these groups again, in their registries first.
+    pub async fn pin_newest(&self, resolved: &mut Resolved, groups: &BTreeSet<Name>) -> Result<(), AgentError> {
+        for (name, group) in resolved.spec.groups.iter().filter(|(name, _)| groups.contains(*name)) {
+            let Some(image) = group.image.as_ref().filter(|image| !resolved.images.contains_key(*image)) else {
+                continue;
+            };
+            let registry = group.registry.as_ref().map(|registry| registry.in_folder(&resolved.root));
+            let pinned = self.look_up(image, registry, true).await.map_err(|error| of_group(name, error))?;
+            resolved.images.insert(image.clone(), pinned);
         }
         Ok(())
     }
@@ -80,6 +97,8 @@ impl DockerApi {
         if let Some(local) = local.as_ref().filter(|local| !newest || is_own(local)) {
             return Ok(local.pinned.clone());
         }
+        let cluster = self.agent.inspect(|reconciler| reconciler.view().cluster.clone()).await?;
+        let registry = registry.or_else(|| cluster?.registry_for(image));
         match (self.find(at, FindImage::Registry { name: image.to_owned(), registry }).await, local) {
             (Ok(Some(found)), _) => Ok(found.pinned),
             (Ok(None), _) => Err(AgentError::NotFound(format!("cannot find image {image} in its registry"))),

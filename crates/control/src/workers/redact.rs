@@ -64,6 +64,8 @@ fn for_workers(cluster: &mut desired::Cluster) {
         logs: _,
         proxy: _,
         network: _,
+        runtimes: _,
+        registries: _,
         cause: _,
         at: _,
     } = cluster;

@@ -4,6 +4,7 @@ use super::interests::{Interests, Lookup};
 use super::topic::Topic;
 use crate::features::{image, route, template};
 use regrow_model::app::App;
+use regrow_model::image::ImageName;
 use regrow_model::key::{FILES, ROOT};
 use regrow_model::registry::Id;
 use regrow_model::{InstanceId, Key, Kind, Name, View, desired, spec};
@@ -131,8 +132,12 @@ fn credentials<'a>(view: &'a View, worker: &'a Name) -> impl Iterator<Item = &'a
     let logs = view.cluster.iter().flat_map(|cluster| cluster.logs.values());
     let groups = view.assignments.ids_on(worker).map(|id| &id.group).chain(image::retried_groups(view, worker));
     let groups = groups.flat_map(|group| versions(view, group));
+    let login = |group: &'a spec::Group| {
+        let of_cluster = || view.cluster.as_ref()?.registries.get(ImageName::of(group.image.as_ref()?).host());
+        group.registry.as_ref().or_else(of_cluster)
+    };
     logs.flat_map(spec::LogTarget::secrets)
-        .chain(groups.filter_map(|group| Some(&group.spec.registry.as_ref()?.password)))
+        .chain(groups.filter_map(move |group| Some(&login(&group.spec)?.password)))
         .chain(deploys(view, worker).filter_map(|deploy| deploy.wanted.spec.age_key.as_ref()))
 }
 

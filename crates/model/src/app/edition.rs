@@ -29,6 +29,10 @@ pub struct Rules {
     pub start_checks: bool,
     /// The default of the spec's `sandbox`.
     pub sandbox: bool,
+    /// The nodes build the app by default. A local build gets the variables of `--env-file`, and reuses Python's dependencies.
+    pub server_builds: bool,
+    /// Compose's override file is read, and a service with `restart: on-failure` runs.
+    pub compose_defaults: bool,
 }
 
 /// A number that names no edition.
@@ -47,6 +51,8 @@ impl Edition {
                 keeps_scaling: true,
                 start_checks: true,
                 sandbox: true,
+                server_builds: true,
+                compose_defaults: true,
             },
         }
     }

@@ -3,6 +3,7 @@
 //! A [`Commit`] becomes a [`Release`]: the objects of its spec, each with the [`Tree`] of files that it runs in.
 //! [`DeployState`] says which release runs and which one is rolled out. A node's [`Checkout`] lists the trees that it has.
 
+mod build;
 mod commit;
 mod edition;
 mod git_url;
@@ -17,6 +18,7 @@ mod start_checks;
 mod state;
 mod tree;
 
+pub use build::{BuildRecord, LayerKind, PinnedPackage};
 pub use commit::{ArchivedCommit, BadCommitId, Commit, CommitId, CommitInfo, Source, Verdict};
 pub use edition::{Edition, Rules, UnknownEdition};
 pub use git_url::{GitUrl, is_ref_name};

@@ -1,6 +1,6 @@
 //! The settings of an app that are in none of its files.
 
-use super::{Edition, Rules};
+use super::{BuildRecord, Edition, Rules};
 use crate::spec::EnvironmentValue;
 use crate::{Domain, Name};
 use serde::{Deserialize, Serialize};
@@ -25,6 +25,9 @@ pub struct AppSettings {
     pub domains: Vec<Domain>,
     /// The names that the app had before its names were local.
     pub kept_names: KeptNames,
+    /// `None`: the nodes have not built this release.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub build: Option<BuildRecord>,
 }
 
 /// Names that stay as they are, so that nothing restarts and no volume starts empty.
@@ -55,6 +58,9 @@ pub struct SettingsChange {
     pub added_domains: Vec<Domain>,
     /// Domains not to serve any more.
     pub removed_domains: Vec<Domain>,
+    /// The tags of all images are looked up again.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub pulls_images: bool,
 }
 
 impl AppSettings {

@@ -90,7 +90,7 @@ impl BuiltImage {
 
     /// The folder with the unpacked archive of `docker save`, so that a layer is sent only once.
     ///
-    /// `source`: the folder with the Dockerfile; empty for the top one.
+    /// `source`: its [`crate::spec::ImageSource::key`].
     pub fn folder(source: &str) -> String {
         match source {
             "" => BuiltImage::PREFIX.to_owned(),

@@ -49,7 +49,13 @@ pub struct Group {
     /// and `./FOLDER` that of the one in a folder.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub image: Option<String>,
-    /// Name and password for the image's registry. Without it nodes log in as `docker login` left it for their agent's user.
+    /// For an image that is built from a folder, the options of `docker build`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub build: Option<Box<super::ImageBuild>>,
+    /// In an app, each deploy looks up the image's tag again, as with `regrow deploy --pull`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub pull: bool,
+    /// Name and password for the image's registry. Default: the cluster's `registries`, or else the `docker login` of each agent's user.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub registry: Option<Registry>,
     /// With `provider: docker`, replaces the image's own entrypoint.
@@ -269,6 +275,14 @@ impl Group {
     /// The folder of the app whose Dockerfile its image is built from; empty for the top one.
     pub fn image_folder(&self) -> Option<String> {
         crate::app::join("", self.image.as_deref().filter(|image| *image == "." || image.starts_with("./"))?)
+    }
+
+    /// That folder with the options of its build.
+    pub fn image_source(&self) -> Option<super::ImageSource> {
+        Some(super::ImageSource {
+            folder: self.image_folder()?,
+            build: self.build.as_deref().cloned().unwrap_or_default(),
+        })
     }
 
     /// Whether its image is built from a Dockerfile of the app.

@@ -6,6 +6,7 @@
 //! The crate `spec` reads and validates files.
 
 mod access;
+mod app_build;
 mod build;
 mod canary;
 mod chat;
@@ -47,6 +48,7 @@ mod volume;
 
 pub use crate::workload::Provider;
 pub use access::{Access, AppAccess, DeviceClient, Ldap, LdapBind, Oidc, is_loopback_url};
+pub use app_build::{BuildPlace, Builder, ImageBuild, ImageSource, PackageSpec, Runtimes};
 pub use build::{Build, Download, Sandbox, Tool, ToolSource, build_order, inner_path};
 pub use canary::{Canary, Share};
 pub use chat::{Chat, ChatChannel, ChatJob, ChatUser, DIRECT_MESSAGES, SlackApp};
@@ -118,6 +120,18 @@ pub struct Spec {
     /// A command that `regrow deploy` runs in a copy of the app's folder, after it has installed the dependencies.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub build: Vec<String>,
+    /// Packages of conda-forge that the app needs beside the runtime of its language: `[ffmpeg, python=3.13]`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub packages: Vec<String>,
+    /// Where the app is built, and the limits of its build.
+    #[serde(default, skip_serializing_if = "Builder::is_default")]
+    pub builder: Builder,
+    /// Where the nodes get the runtimes of apps.
+    #[serde(default, skip_serializing_if = "Runtimes::is_default")]
+    pub runtimes: Runtimes,
+    /// By host, the logins for the images of all groups that have no `registry`. Docker Hub is `docker.io`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub registries: BTreeMap<String, Registry>,
     /// Names with healthy endpoints.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub services: BTreeMap<Name, Service>,

@@ -9,8 +9,10 @@ use regrow_model::spec::quoted::quoted;
 use regrow_model::spec::{Check, CheckKind, Group, Ports, Provider, Spec};
 
 /// Keys that say nothing of a process.
-const KEYS: [&str; 20] = [
+const KEYS: [&str; 22] = [
     "image",
+    "build",
+    "pull",
     "registry",
     "entrypoint",
     "host_port",

@@ -2,6 +2,7 @@
 
 mod access;
 mod app;
+mod app_build;
 mod build;
 mod chat;
 mod container;
@@ -95,6 +96,7 @@ pub(super) fn check(spec: &Spec, root: &At<'_>, whole: bool, wrong: &mut Wrongs)
     for (name, target) in &spec.notify {
         notify::check(target, &root.get("notify").get(name.as_str()), wrong);
     }
+    app_build::check(spec, root, &written, wrong);
     if let Some(settings) = &spec.chat {
         chat::check(spec, settings, &root.get("chat"), &written, wrong);
     }

@@ -73,6 +73,7 @@ pub fn plan(view: &View, node: &Name, now: Time) -> Plan {
             }
             Some(_) | None => {
                 let why = format!("node {node} needs image {name}");
+                let registry = registry.or_else(|| view.cluster.as_ref()?.registry_for(&name));
                 plan.actions.push(planned(Action::Pull { node: node.clone(), image, name, registry }, why, cause));
             }
         }
