@@ -71,6 +71,11 @@ pub use world::LocalNode;
 
 use regrow_model::observed::{WorldError, WorldErrorKind};
 
+/// This machine's architecture, as `uname -m` prints it.
+pub fn architecture() -> String {
+    rustix::system::uname().machine().to_string_lossy().into_owned()
+}
+
 /// Runs what may block the thread where that is no harm.
 pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, WorldError> {
     let ended = tokio::task::spawn_blocking(work).await;

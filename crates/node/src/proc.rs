@@ -149,6 +149,21 @@ pub(crate) fn resident_bytes(pid: u32) -> u64 {
     fs::read_to_string(format!("/proc/{pid}/status")).map_or(0, |status| kib(&status, "VmRSS:") << 10)
 }
 
+/// The memory of all processes below one that is not backed by files, in bytes.
+pub(crate) fn descendants_bytes(ancestor: u32) -> io::Result<u64> {
+    let mut others = all()?;
+    let mut family = vec![ancestor];
+    let mut bytes = 0;
+    while let Some(parent) = family.pop() {
+        for child in others.extract_if(.., |process| process.parent == parent) {
+            let status = fs::read_to_string(format!("/proc/{}/status", child.id.pid)).unwrap_or_default();
+            bytes += kib(&status, "RssAnon:") << 10;
+            family.push(child.id.pid);
+        }
+    }
+    Ok(bytes)
+}
+
 /// The address space of a process, in bytes; 0 when it is gone.
 pub(crate) fn virtual_bytes(pid: u32) -> u64 {
     fs::read_to_string(format!("/proc/{pid}/status")).map_or(0, |status| kib(&status, "VmSize:") << 10)

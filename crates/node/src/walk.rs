@@ -2,11 +2,12 @@
 
 use rustix::fs::{AtFlags, Dir, FileType, Mode, OFlags, Stat, open, openat, statat};
 use rustix::io::Errno;
-use std::ffi::CStr;
+use std::ffi::{CStr, OsStr};
 use std::io;
 use std::ops::ControlFlow;
 use std::os::fd::BorrowedFd;
-use std::path::Path;
+use std::os::unix::ffi::OsStrExt;
+use std::path::{Path, PathBuf};
 
 /// Each level keeps a folder open.
 const DEPTH_MAX: usize = 128;
@@ -14,6 +15,8 @@ const DEPTH_MAX: usize = 128;
 /// A file, link or folder.
 pub(crate) struct FolderEntry<'a> {
     pub(crate) parent: BorrowedFd<'a>,
+    /// The path of `parent` from the top.
+    pub(crate) folder: &'a Path,
     pub(crate) name: &'a CStr,
     pub(crate) stat: Stat,
 }
@@ -34,9 +37,11 @@ pub(crate) fn below(
         Err(Errno::NOTDIR) => Vec::new(),
         top => vec![Dir::new(top?)?],
     };
+    let mut path = PathBuf::new();
     while let Some(folder) = folders.last_mut() {
         let Some(listed) = folder.read().transpose()? else {
             folders.pop();
+            path.pop();
             continue;
         };
         let name = listed.file_name();
@@ -46,7 +51,7 @@ pub(crate) fn below(
         let parent = folder.fd()?;
         let entry = match statat(parent, name, AtFlags::SYMLINK_NOFOLLOW) {
             Err(Errno::NOENT) => continue,
-            stat => FolderEntry { parent, name, stat: stat? },
+            stat => FolderEntry { parent, folder: &path, name, stat: stat? },
         };
         if visit(&entry)?.is_break() {
             return Ok(ControlFlow::Break(()));
@@ -55,7 +60,10 @@ pub(crate) fn below(
             match openat(parent, name, flags | OFlags::NOFOLLOW, Mode::empty()) {
                 Err(Errno::NOENT) => {}
                 Ok(_) if folders.len() == DEPTH_MAX => {}
-                inner => folders.push(Dir::new(inner?)?),
+                inner => {
+                    folders.push(Dir::new(inner?)?);
+                    path.push(OsStr::from_bytes(name.to_bytes()));
+                }
             }
         }
     }

@@ -10,7 +10,9 @@
 //!
 //! Source: the kernel's "Overlay Filesystem". All methods block.
 
+use super::built_layers::BuiltLayers;
 use crate::{durable, walk};
+use regrow_model::app::LayerKind;
 use regrow_model::sandbox::Sandbox;
 use rustix::fs::FileType;
 use rustix::mount::{MountFlags, UnmountFlags, mount, unmount};
@@ -64,6 +66,12 @@ impl Layer {
         fs::remove_dir_all(&self.folder)
     }
 
+    /// Makes a folder outside the new layer the home of a sandbox, so that its caches outlive the layer.
+    pub fn link_home(&self, sandbox: &Sandbox, folder: &Path) -> io::Result<()> {
+        DirBuilder::new().recursive(true).mode(0o700).create(&self.folder)?;
+        std::os::unix::fs::symlink(folder, self.home(sandbox))
+    }
+
     /// Its files stay, and the next process mounts it again.
     pub fn unmount(&self) -> io::Result<()> {
         if self.is_mounted() {
@@ -74,7 +82,10 @@ impl Layer {
 
     /// Creates the layer and mounts it, unless another process has. Changes the working directory.
     pub(super) fn mount(&self, sandbox: &Sandbox) -> io::Result<()> {
-        let release = File::open(&self.release)?;
+        let built = BuiltLayers::of(&self.release);
+        let from_top =
+            [built.folder(LayerKind::Binaries), Some(self.release.clone()), built.folder(LayerKind::Dependencies)];
+        let lower = from_top.iter().flatten().map(File::open).collect::<io::Result<Vec<File>>>()?;
         DirBuilder::new().recursive(true).mode(0o700).create(&self.folder)?;
         let _lock = self.lock()?;
         create(&self.home(sandbox), 0o700, sandbox.user_id(), sandbox.app_id())?;
@@ -87,9 +98,12 @@ impl Layer {
         fs::create_dir_all(self.merged())?;
         // The real paths can have the commas and colons that separate the options.
         std::env::set_current_dir(&self.folder)?;
-        let folders = format!("lowerdir=/proc/self/fd/{},upperdir=files,workdir=work", release.as_raw_fd());
-        // A shipped folder can be renamed, and a changed file is whole in `files`.
-        let options = CString::new(format!("{folders},redirect_dir=on,index=off,metacopy=off"))?;
+        let lower_paths = Vec::from_iter(lower.iter().map(|folder| format!("/proc/self/fd/{}", folder.as_raw_fd())));
+        let folders = format!("lowerdir={},upperdir=files,workdir=work", lower_paths.join(":"));
+        // An app can rename a shipped folder. A build copies it, because its result is all that `files` has.
+        let mode = if sandbox.build.is_some() { "redirect_dir=off,volatile" } else { "redirect_dir=on" };
+        // A changed file is whole in `files`.
+        let options = CString::new(format!("{folders},{mode},index=off,metacopy=off"))?;
         Ok(mount("regrow", self.merged(), "overlay", MountFlags::NOSUID | MountFlags::NODEV, options.as_c_str())?)
     }
 

@@ -5,6 +5,7 @@
 //!
 //! Design: `docs/design/0076-sandbox.md`.
 
+mod built_layers;
 mod error;
 mod etc;
 mod firewall;
@@ -14,11 +15,15 @@ mod mount;
 mod root;
 pub(crate) mod share;
 mod trusted_path;
+mod written;
 
+pub use built_layers::BuiltLayers;
 pub use firewall::{FirewallLease, Leases, SandboxFirewall};
 pub use layer::Layer;
 pub use links::{LinkPolicy, PinnedPath};
+pub use share::build_memory_bytes;
 pub(crate) use trusted_path::trusted_path;
+pub use written::{WrittenFile, read_written};
 
 use error::{SandboxError, cannot};
 use regrow_model::sandbox::Sandbox;
@@ -33,6 +38,9 @@ pub(crate) fn enter(sandbox: &Sandbox) -> Result<(), SandboxError> {
     }
     let oom_score = share::oom_score_adjustment(sandbox).to_string();
     std::fs::write("/proc/self/oom_score_adj", oom_score).map_err(cannot("set", "oom_score_adj"))?;
+    if sandbox.build.is_some() {
+        rustix::process::nice(share::BUILD_NICENESS).map_err(cannot("lower", "its priority"))?;
+    }
     give_streams_to(sandbox.user_id()).map_err(cannot("change the owner of", "its standard streams"))?;
     // The folders on the way to the app's files must be open to its user.
     let inherited = umask(Mode::WGRP | Mode::WOTH);

@@ -1,12 +1,14 @@
 //! The root folder of a sandbox. It starts empty, so that a folder which nobody has thought of stays outside.
 
+use super::built_layers::BuiltLayers;
 use super::error::{SandboxError, cannot};
 use super::layer::Layer;
 use super::mount::{BindMount, MountMode, mount_empty, mount_new};
 use super::trusted_path::trusted_path;
 use super::{etc, share};
 use nix::sched::{CloneFlags, unshare};
-use regrow_model::sandbox::Sandbox;
+use regrow_model::app::LayerKind;
+use regrow_model::sandbox::{APP_FOLDER, Sandbox};
 use rustix::mount::{MountFlags, MountPropagationFlags, UnmountFlags, mount_change, mount_remount, unmount};
 use rustix::process::{chdir, chroot, pivot_root};
 use std::collections::BTreeMap;
@@ -47,6 +49,7 @@ pub(super) fn replace(sandbox: &Sandbox) -> Result<(), SandboxError> {
     unshare(namespaces).map_err(cannot("create", "its namespaces"))?;
     mount_change("/", MountPropagationFlags::PRIVATE | MountPropagationFlags::REC).map_err(cannot("unshare", "/"))?;
     let system = system_mounts()?;
+    let built = built_mounts(sandbox)?;
     let own = own_mounts(sandbox)?;
     let system_links = PROGRAMS.into_iter().filter_map(|path| Some((path, link_into_usr(path)?)));
     let device_links = DEVICE_LINKS.map(|(path, target)| (path, PathBuf::from(target)));
@@ -60,7 +63,7 @@ pub(super) fn replace(sandbox: &Sandbox) -> Result<(), SandboxError> {
     hidden_folders(sandbox).iter().filter(|folder| folder.is_dir()).try_for_each(mount_empty)?;
     mount_new("tmpfs", "/dev/shm", MountFlags::NODEV, c"mode=1777,size=25%")?;
     mount_new("devpts", "/dev/pts", MountFlags::NOEXEC, c"ptmxmode=666,mode=600,max=256")?;
-    own.iter().try_for_each(BindMount::attach)?;
+    built.iter().chain(&own).try_for_each(BindMount::attach)?;
 
     mount_new("sysfs", "/sys", MountFlags::RDONLY, c"")?;
     if has_cgroup {
@@ -111,6 +114,23 @@ fn system_mounts() -> Result<Vec<BindMount>, SandboxError> {
 /// The target of a link such as `/bin`. Programs find their libraries by their real path, so it stays a link.
 fn link_into_usr(path: &str) -> Option<PathBuf> {
     fs::read_link(path).ok().filter(|target| Path::new("/").join(target).starts_with("/usr"))
+}
+
+/// The fixed paths of a release that the nodes have built. Interpreters and scripts have those paths inside them.
+fn built_mounts(sandbox: &Sandbox) -> Result<Vec<BindMount>, SandboxError> {
+    let release = Path::new(sandbox.releases.first().ok_or(SandboxError::NoRelease)?);
+    let layers = BuiltLayers::of(release);
+    if !layers.exist() {
+        return Ok(Vec::new());
+    }
+    let mut mounts = vec![BindMount::open(Layer::over(release).merged(), APP_FOLDER, MountMode::Writable)?];
+    let mode = if sandbox.is_installer() { MountMode::Writable } else { MountMode::ReadOnly };
+    for kind in [LayerKind::Runtime, LayerKind::Tools] {
+        if let Some(folder) = layers.folder(kind) {
+            mounts.push(BindMount::open(folder, kind.mount_point(), mode)?);
+        }
+    }
+    Ok(mounts)
 }
 
 /// A folder comes before those inside it.

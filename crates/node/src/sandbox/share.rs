@@ -5,6 +5,11 @@ use regrow_model::spec::Limits;
 use rustix::process::{Resource, getrlimit};
 use std::fs;
 
+/// On a busy CPU, a build gets a tenth of the time of an app. With less, the fix for a busy loop would never be built.
+pub(crate) const BUILD_CPU_WEIGHT: u32 = 10;
+/// The same on a node without control groups.
+pub(super) const BUILD_NICENESS: i32 = 10;
+
 const OPEN_FILES: u64 = 65_536;
 /// A quarter of the memory stays for the others, but no more than this.
 const RESERVED_BYTES_MAX: u64 = 2 << 30;
@@ -13,7 +18,15 @@ const NODE_PROCESSES_DEFAULT: u64 = 32_768;
 
 /// The name of the app's control group. No instance's group has a dot in its name.
 pub(crate) fn cgroup_name(sandbox: &Sandbox) -> String {
-    format!("app.{}", sandbox.app.name)
+    let kind = if sandbox.build.is_some() { "build" } else { "app" };
+    format!("{kind}.{}", sandbox.app.name)
+}
+
+/// The memory of a build: half of the node's, or as much as its spec asks for within an app's share.
+pub fn build_memory_bytes(asked_mib: Option<u64>) -> u64 {
+    let half = || crate::proc::memory().ok().map(|(total, _)| total / 2);
+    let wanted = asked_mib.map(|mib| mib.saturating_mul(1 << 20)).or_else(half);
+    wanted.into_iter().chain(memory_bytes()).min().unwrap_or(u64::MAX)
 }
 
 /// `None`: the size of the node's memory is unknown.
@@ -42,5 +55,9 @@ pub(crate) fn with_defaults(limits: &Limits) -> Limits {
 /// When memory runs out, the kernel kills the largest process. It counts this one as larger by so many thousandths of all
 /// memory; the agent, etcd and HAProxy have 0. Source: proc_pid_oom_score_adj(5).
 pub(crate) fn oom_score_adjustment(sandbox: &Sandbox) -> i64 {
-    if sandbox.app.is_database { 100 } else { 500 }
+    match sandbox.build {
+        Some(_) => 1_000,
+        None if sandbox.app.is_database => 100,
+        None => 500,
+    }
 }

@@ -166,7 +166,11 @@ impl Hierarchy {
         let app = self.top.join(share::cgroup_name(sandbox));
         fs::create_dir_all(&app).map_err(cannot(&app))?;
         set(&app, "cgroup.subtree_control", "+cpu +memory")?;
-        if let Some(bytes) = share::memory_bytes() {
+        if let Some(build) = sandbox.build {
+            set(&app, "memory.max", build.memory_bytes)?;
+            set(&app, "memory.oom.group", 1)?;
+            set(&app, "cpu.weight", share::BUILD_CPU_WEIGHT)?;
+        } else if let Some(bytes) = share::memory_bytes() {
             set(&app, "memory.max", bytes)?;
         }
         // The unit of an earlier release does not delegate this controller. Each user has the same limit by setrlimit.

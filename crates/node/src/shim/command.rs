@@ -88,10 +88,15 @@ pub(super) fn become_command(process: &Process, holder: Option<u32>) -> ExitCode
     refuse(become_program(process, holder, Stdio::inherit()))
 }
 
+/// The order without its variables.
+pub(super) fn peek_order() -> io::Result<Process> {
+    Ok(serde_json::from_str(&std::env::var(ORDER).map_err(io::Error::other)?)?)
+}
+
 /// Reads the order, and removes it from the environment.
 #[expect(unsafe_code, reason = "removing a variable is unsafe while other threads read the environment")]
 pub(super) fn take_order() -> io::Result<Process> {
-    let mut order: Process = serde_json::from_str(&std::env::var(ORDER).map_err(io::Error::other)?)?;
+    let mut order = peek_order()?;
     for (name, value) in std::env::vars().filter(|(name, _)| name.starts_with(ORDER)) {
         order.environment.extend(name.strip_prefix(VARIABLE).map(|name| (name.to_owned(), value)));
         // SAFETY: this process has one thread.

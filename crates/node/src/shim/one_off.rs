@@ -2,13 +2,13 @@
 //!
 //! The holder passes signals on, and kills all that is left when the command or the agent ends.
 
-use super::command::{become_command, refuse, take_order};
+use super::command::{become_command, peek_order, refuse, take_order};
 use crate::supervisor::KILLED;
 use crate::supervisor::family::{Spare, end_all};
 use nix::sys::signal::{SigSet, Signal, killpg};
 use nix::sys::signalfd::{SfdFlags, SignalFd};
 use regrow_model::process::Process;
-use rustix::event::{PollFd, PollFlags, poll};
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::process::{self, PidfdFlags};
 use std::ffi::OsString;
 use std::io::{self, IsTerminal};
@@ -23,6 +23,9 @@ pub(super) const LAUNCH: &str = "launch-one-off";
 
 /// Tells the holder to kill everything.
 pub(crate) const KILL_ALL: Signal = Signal::SIGUSR1;
+
+/// How often the memory of a build is measured, for a node without control groups. Runtimes reserve too much address space for setrlimit.
+const MEMORY_CHECK_PERIOD: Timespec = Timespec { tv_sec: 0, tv_nsec: 250_000_000 };
 
 pub(super) fn hold(agent: Option<OsString>) -> ExitCode {
     let ended = pid(agent).and_then(watch);
@@ -57,14 +60,20 @@ fn watch(agent: u32) -> io::Result<u8> {
         Command::new("/proc/self/exe").args(leading).args([LAUNCH, &std::process::id().to_string()]).spawn()?;
     let child_ended = process::pidfd_open(crate::signal::pid(child.id()), PidfdFlags::empty())?;
     let group = nix::unistd::Pid::from_raw(child.id().cast_signed());
+    let memory_max = peek_order()?.sandbox.and_then(|sandbox| Some(sandbox.build?.memory_bytes));
     loop {
         let ended = [&agent_ended, &child_ended].map(|pidfd| PollFd::new(pidfd, PollFlags::IN));
         let mut ready = Vec::from_iter(ended.into_iter().chain([PollFd::new(&signals, PollFlags::IN)]));
-        rustix::io::retry_on_intr(|| poll(&mut ready, None))?;
+        rustix::io::retry_on_intr(|| poll(&mut ready, memory_max.and(Some(&MEMORY_CHECK_PERIOD))))?;
         if let Some(status) = child.try_wait()? {
             return Ok(status.code().or(status.signal().map(|signal| 128 + signal)).map_or(KILLED, |code| code as u8));
         }
         if !ready[0].revents().is_empty() {
+            return Ok(KILLED);
+        }
+        if let Some(bytes) = memory_max
+            && crate::proc::descendants_bytes(std::process::id())? > bytes
+        {
             return Ok(KILLED);
         }
         match signals.read_signal()?.map(|info| Signal::try_from(info.ssi_signo.cast_signed())).transpose()? {

@@ -18,6 +18,7 @@ mod create;
 mod engine;
 mod events;
 mod image;
+mod image_user;
 mod inventory;
 mod leftovers;
 mod login;

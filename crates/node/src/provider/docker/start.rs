@@ -120,6 +120,9 @@ impl Containers {
         let id = created.map_err(|source| refused("cannot create its container", &source))?.id;
         let note = format!("{instance} incarnation {} starts as container {id:.12}", state.incarnation);
         output::note(&self.folder(instance), state, &note);
+        if let Some(user) = container.user.as_ref().or(image.config.as_ref().and_then(|config| config.user.as_ref())) {
+            super::image_user::give_new_folders(&client, &id, &container, user).await;
+        }
         let started = start_created(&client, instance, &container, &id).await;
         if started.is_err() {
             // If this fails too, the container is a leftover.
