@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 const CORE: [&[&str]; 8] = [
     &["backoff", "text", "testing"],
     &["model", "sys"],
-    &["gossip", "http", "redis-client", "render", "spec", "store"],
+    &["detect", "gossip", "http", "redis-client", "render", "spec", "store"],
     &["control", "encryption"],
     &["api", "aws", "node", "queue"],
     &["client"],
@@ -28,7 +28,7 @@ const FEATURE_EDGES: [(&str, &[&str]); 7] = [
 ];
 
 /// Crates that read no clock, no randomness, no environment, no file and no socket.
-const PURE: [&str; 7] = ["backoff", "model", "spec", "render", "gossip", "control", "compose"];
+const PURE: [&str; 8] = ["backoff", "detect", "model", "spec", "render", "gossip", "control", "compose"];
 
 /// What a pure crate's sources may not name, and why.
 const BANNED: [(&str, &str); 15] = [

@@ -1,0 +1,26 @@
+//! Turns the files of an app into its start command and its build plan. Nothing here reads a disk or runs a program.
+//!
+//! [`start`] is for a folder without a Procfile or a spec. [`plan`] takes the commands from any of the three, so a spec that
+//! was printed from a detected command builds in the same way.
+//!
+//! To add a language, write a module in `language` with these two functions, and list it there.
+
+mod commands;
+mod error;
+mod language;
+mod launcher;
+mod plan;
+mod source;
+pub mod sqlite;
+mod start;
+#[cfg(test)]
+mod tests;
+mod version;
+
+pub use commands::Commands;
+pub use error::DetectError;
+pub use language::{is_workspace_member, may_be_of_app, plan, start};
+pub use launcher::{SEED_FOLDER, generated_files};
+pub use plan::{BuildPlan, Declared, InstallInputs, Package, Stage, Step};
+pub use source::Source;
+pub use start::Start;
