@@ -8,6 +8,7 @@
 pub mod app;
 pub mod bwrap;
 pub mod cache;
+pub mod conda;
 pub mod docker;
 pub mod error;
 pub mod image;

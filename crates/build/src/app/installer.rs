@@ -4,6 +4,7 @@ use crate::bwrap::in_front_of_path;
 use crate::error::{Cannot, Result};
 use crate::{Scratch, tree};
 use regrow_model::app::LAUNCHER;
+use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::path::Path;
 use std::process::Command;
@@ -14,6 +15,17 @@ pub(super) const ENVIRONMENT: &str = include_str!("environment.sh");
 /// The folder of `--runtime` in an app.
 pub(crate) const RUNTIME: &str = ".runtime";
 
+/// The differences of a local build in edition 2. It can have secrets, so it has no `Debug`.
+#[derive(Default)]
+pub struct LocalOptions {
+    /// They come before those of the shell.
+    pub variables: BTreeMap<String, String>,
+    /// Python's dependencies are shipped with their byte code.
+    pub compiles_byte_code: bool,
+    /// Python's dependencies come from the cache if all are pinned, and unchanged.
+    pub reuses_dependencies: bool,
+}
+
 pub(super) struct Installer<'a> {
     pub(super) scratch: &'a Scratch,
     /// The copy.
@@ -21,6 +33,7 @@ pub(super) struct Installer<'a> {
     pub(super) runtime: Option<&'a Path>,
     /// Django's and Rails' steps run. An app with a `build` of its own does that there.
     pub(super) compiles_assets: bool,
+    pub(super) options: &'a LocalOptions,
 }
 
 impl Installer<'_> {
@@ -55,6 +68,7 @@ impl Installer<'_> {
     /// A program of this machine or of the run-time.
     pub(super) fn command(&self, program: impl AsRef<OsStr>, arguments: &[&str]) -> Command {
         let mut command = self.scratch.command(program);
+        command.envs(&self.options.variables);
         command.args(arguments).current_dir(self.home).env("PYTHONDONTWRITEBYTECODE", "1");
         command.envs(self.runtime.map(|runtime| ("PATH", in_front_of_path(&runtime.join("bin")))));
         command

@@ -1,5 +1,6 @@
 //! An app with a Procfile, and the tree of files that runs it: `/opt/APP` with its dependencies, and `/usr/bin/APP`.
 
+mod fetched_runtime;
 mod installer;
 mod interpreter;
 mod language;
@@ -9,15 +10,21 @@ pub mod probe;
 pub mod procfile;
 mod programs;
 mod python;
+mod python_cache;
 mod ruby;
 mod shell;
 mod slug;
+mod slug_image;
+mod sources;
 pub(crate) mod trial;
 mod writable;
 
+pub use installer::LocalOptions;
 pub use language::Language;
 pub use procfile::Process;
 pub use slug::{Slug, SlugFile};
+pub use slug_image::{ImageFacts, ImageOptions};
+pub use sources::SourceFiles;
 
 use crate::Scratch;
 use crate::error::{Cannot, Error, Result};
@@ -48,6 +55,8 @@ pub struct Options {
     pub exclude: Vec<String>,
     /// A folder with `bin/`, such as an unpacked Node.js. It installs the dependencies, is packed, and runs the app.
     pub runtime: Option<PathBuf>,
+    /// The runtime that the app declares is fetched from here, and takes the place of `runtime`.
+    pub runtime_channel: Option<crate::conda::Channel>,
     /// The folder has its dependencies already.
     pub is_installed: bool,
     /// Folders in which it may create files.
@@ -186,8 +195,13 @@ impl App {
         App::refuse_private_files(&self.folder, &listing)?;
         std::fs::create_dir_all(&home).cannot("create", &home)?;
         tree::copy(&self.folder, &listing, &home)?;
-        let installer =
-            Installer { scratch, home: &home, runtime: self.options.runtime.as_deref(), compiles_assets: true };
+        let installer = Installer {
+            scratch,
+            home: &home,
+            runtime: self.options.runtime.as_deref(),
+            compiles_assets: true,
+            options: &LocalOptions::default(),
+        };
         let (declared, interpreters) = self.check_interpreters(&installer)?;
         installer.prepare()?;
         for language in self.languages.iter().filter(|_| !self.options.is_installed) {

@@ -19,7 +19,7 @@ pub struct Process {
 
 impl Process {
     /// Whether it keeps running. `release` runs once, for migrations, and `console` is for people.
-    pub(crate) fn is_service(&self) -> bool {
+    pub fn is_service(&self) -> bool {
         !matches!(self.name.as_str(), "release" | "console")
     }
 
@@ -75,7 +75,21 @@ pub fn read(folder: &Path) -> Result<Vec<Process>> {
                 lookalike.map_or("write one, as `web: python3 server.py`".to_owned(), |it| format!("rename {it}"));
             Err(Error::Input(format!("there is no Procfile in {}: {help}", folder.display())))
         }
-        text => parse(&text?).map_err(|why| Error::Input(format!("{}: {why}", path.display()))),
+        text => {
+            let processes = parse(&text?).map_err(|why| Error::Input(format!("{}: {why}", path.display())))?;
+            processes.iter().for_each(warn_of_odd_space);
+            Ok(processes)
+        }
+    }
+}
+
+/// Such a space comes with text from a web page, and the shell takes it for a part of a word.
+fn warn_of_odd_space(Process { name, command }: &Process) {
+    if let Some(space) = command.chars().find(|c| c.is_whitespace() && !c.is_ascii()) {
+        crate::say(format!(
+            "warning: `{name}` in the Procfile has a no-break space (U+{:04X}); type a plain space there",
+            u32::from(space)
+        ));
     }
 }
 

@@ -1,6 +1,7 @@
 //! The steps of a Python app. Source: Heroku, "Python Support" and "Django and Static Assets".
 
 use super::installer::Installer;
+use super::python_cache;
 use crate::error::{Cannot, Result};
 use crate::tree::{self, Entry};
 use crate::{program, say};
@@ -8,7 +9,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-const VENDOR: &str = "vendor/python";
+pub(super) const VENDOR: &str = "vendor/python";
 
 /// Each lock file with the programs that read it, and the command that prints it for pip.
 const LOCKS: [(&str, &str, &str); 3] = [
@@ -39,12 +40,17 @@ pub(super) fn install(installer: &Installer<'_>) -> Result<()> {
     let vendor = installer.home.join(VENDOR);
     let text = requirements(installer)?;
     if text.lines().map(str::trim).any(|it| !it.is_empty() && !it.starts_with('#')) {
-        let mut copies = Vec::new();
-        let file = without_editables(&home.join("requirements.txt"), &text, 0, &mut copies)?;
-        program::run(pip(installer, &vendor).arg("--requirement").arg(file))?;
-        copies.iter().try_for_each(|copy| tree::remove(copy))?;
-        fs::create_dir_all(&vendor).cannot("create", &vendor)?;
-        remove_own_paths(&vendor)?;
+        let key = python_cache::key(installer, &text);
+        if !key.as_ref().is_some_and(|key| python_cache::restore(installer, key)) {
+            let mut copies = Vec::new();
+            let file = without_editables(&home.join("requirements.txt"), &text, 0, &mut copies)?;
+            program::run(pip(installer, &vendor).arg("--requirement").arg(file))?;
+            copies.iter().try_for_each(|copy| tree::remove(copy))?;
+            fs::create_dir_all(&vendor).cannot("create", &vendor)?;
+            remove_own_paths(&vendor)?;
+            python_cache::compile(installer);
+            key.map(|key| python_cache::save(installer, &key)).transpose()?;
+        }
     }
     if installer.compiles_assets && vendor.join("django").is_dir() {
         collect_static(installer)?;

@@ -1,36 +1,27 @@
 //! A slug: the files of an app, with its dependencies and its image, in a form that runs from any folder.
 
-use super::installer::{ENVIRONMENT, Installer};
+use super::installer::{ENVIRONMENT, Installer, LocalOptions};
 use super::interpreter::{Declared, Interpreter};
-use super::{Language, NEVER, runtime_folder};
-use crate::error::{Cannot, Error, Result};
+use super::{ImageFacts, Language, NEVER, SourceFiles, runtime_folder, sources};
+use crate::error::{Error, Result};
 use crate::tree::{self, Entry, Listing};
-use crate::{Scratch, docker, program, say};
-use regrow_model::Name;
-use regrow_model::app::{BuiltImage, LAUNCHER};
+use crate::{Scratch, program, say};
+use regrow_model::app::{LAUNCHER, TreeEntry};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
-
-/// These count beside those of git, and before them.
-const IGNORE_FILES: [&str; 2] = [".slugignore", ".regrowignore"];
-
-/// `docker build` gets these even if they are ignored.
-const DOCKER_FILES: [&str; 3] = ["Dockerfile", ".dockerignore", "Dockerfile.dockerignore"];
-
-/// Images of an app that stay on the machine that builds them. The next build reuses their layers.
-const IMAGES_KEPT: usize = 3;
 
 /// A slug while it is built. The app's own folder is never written to.
 pub struct Slug<'a> {
-    scratch: &'a Scratch,
-    folder: &'a Path,
+    pub(super) scratch: &'a Scratch,
+    pub(super) folder: &'a Path,
     /// By their paths in the release.
     pub files: BTreeMap<String, SlugFile>,
-    /// The paths of `VOLUME` in each built image, by the folder of its Dockerfile.
-    volumes: BTreeMap<String, Vec<String>>,
-    /// The `--start-period` of the `HEALTHCHECK` in the last built image.
-    pub start_period: Option<Duration>,
+    /// By their [`regrow_model::spec::ImageSource::key`].
+    pub images: BTreeMap<String, ImageFacts>,
+    /// The build that a node has yet to run.
+    pub plan: Option<regrow_detect::BuildPlan>,
+    /// For [`Slug::add_app`].
+    pub local: LocalOptions,
 }
 
 /// One file of a slug.
@@ -44,12 +35,21 @@ pub enum SlugFile {
     },
     /// A symbolic link, with its target.
     Link(String),
+    /// A file that a node has built, and so has already.
+    OnNode(TreeEntry),
 }
 
 impl<'a> Slug<'a> {
     /// An empty one for the app in `folder`.
     pub fn new(scratch: &'a Scratch, folder: &'a Path) -> Slug<'a> {
-        Slug { scratch, folder, files: BTreeMap::new(), volumes: BTreeMap::new(), start_period: None }
+        Slug {
+            scratch,
+            folder,
+            files: BTreeMap::new(),
+            images: BTreeMap::new(),
+            plan: None,
+            local: LocalOptions::default(),
+        }
     }
 
     /// Adds the app's files, after its dependencies are installed if `installs`, and after `build` if that is not empty.
@@ -59,6 +59,9 @@ impl<'a> Slug<'a> {
         let installed = if installs { &languages[..] } else { &[] };
         let mut root = self.folder.to_owned();
         let mut listing = self.sources(installed)?;
+        if !installed.is_empty() {
+            sources::check_count(&listing)?;
+        }
         if !installed.is_empty() || !build.is_empty() || runtime.is_some() {
             root = self.scratch.folder("app")?;
             tree::copy(self.folder, &listing, &root)?;
@@ -67,9 +70,13 @@ impl<'a> Slug<'a> {
                 home: &root,
                 runtime: runtime.as_deref(),
                 compiles_assets: build.is_empty(),
+                options: &self.local,
             };
             Slug::build(&installer, installed, build)?;
-            listing = tree::list(&root, Path::new(""), &|path| NEVER.iter().any(|it| tree::matches(it, path)))?;
+            let is_compiled = |path: &Path| self.local.compiles_byte_code && path.starts_with(super::python::VENDOR);
+            let is_left_out =
+                |path: &Path| !is_compiled(path) && NEVER.iter().any(|pattern| tree::matches(pattern, path));
+            listing = tree::list(&root, Path::new(""), &is_left_out)?;
         }
         // The installation needs it, and it may hold the token of a registry.
         listing.retain(|path, _| !path.ends_with(".npmrc"));
@@ -77,64 +84,21 @@ impl<'a> Slug<'a> {
         if languages.is_empty() && runtime.is_none() { Ok(()) } else { self.add_text(LAUNCHER, ENVIRONMENT, true) }
     }
 
-    /// Builds and adds the image of the Dockerfile in `source`, a folder of the app that is empty for the top one. Returns the
-    /// TCP ports that it exposes.
-    pub fn add_image(&mut self, app: &Name, source: &str) -> Result<Vec<u16>> {
-        let scratch = self.scratch;
-        let target = BuiltImage::folder(source);
-        let repository =
-            format!("{}{app}{}", BuiltImage::REPOSITORY_PREFIX, target.trim_start_matches(BuiltImage::PREFIX));
-        let context = scratch.folder("context")?;
-        let unpacked = scratch.folder(&target)?;
-        if !self.folder.join(source).join("Dockerfile").exists() {
-            return Err(Error::Input(format!("there is no Dockerfile in {}", self.folder.join(source).display())));
-        }
-        let mut sources = self.sources(&[])?;
-        sources.retain(|path, _| path.starts_with(source));
-        // With `COPY .`, each change of the spec would make a new image.
-        sources.remove(Path::new(regrow_client::bundle::DEFAULT));
-        let own = DOCKER_FILES.iter().map(|name| Path::new(source).join(name));
-        sources.extend(
-            own.filter(|path| self.folder.join(path).is_file())
-                .map(|path| (path, Entry::File { is_executable: false })),
-        );
-        tree::copy(self.folder, &sources, &context)?;
-        // A tag of its own, because another deploy may be building the same app.
-        let building = format!("{repository}:building-{}", scratch.id());
-        let mut build = scratch.command("docker");
-        // An attestation has the time of the build, and would give the same image a new id.
-        build.env("BUILDX_NO_DEFAULT_ATTESTATIONS", "1");
-        program::run(build.args(["build", "--force-rm", "--tag", &building, "--"]).arg(context.join(source)))?;
-        let id = self.stable_id(&repository, &building)?;
-        let name = image_name(&repository, &id);
-        let docker = |words: &[&str]| program::output(scratch.command("docker").args(words), "");
-        docker(&["tag", &id, &name])?;
-        docker(&["rmi", &building])?;
-        let archive = scratch.root().join("image.tar");
-        docker::save(scratch, &[&name], &archive)?;
-        tree::unpack(&archive, &unpacked)?;
-        tree::remove(&archive)?;
-        self.add(&target, &unpacked, tree::list_all(&unpacked)?)?;
-        // The newest come first. Docker keeps one that a container uses.
-        let known = self.finished_images(&repository)?;
-        let earlier = known.iter().filter(|other| **other != name);
-        earlier.skip(IMAGES_KEPT - 1).for_each(|old| _ = docker(&["rmi", old]));
-        let config = docker::config(scratch, &id)?;
-        self.add_text(&BuiltImage::file(source), &serde_json::json!(BuiltImage { name, id }).to_string(), false)?;
-        self.volumes.insert(source.to_owned(), volumes(&config));
-        self.start_period = config["Healthcheck"]["StartPeriod"].as_u64().map(Duration::from_nanos);
-        let exposed = config["ExposedPorts"].as_object().into_iter().flatten();
-        Ok(exposed.filter_map(|(port, _)| port.strip_suffix("/tcp")?.parse().ok()).collect())
+    /// Adds the app's files for a build on a node. `installs`: those that a developer has installed are left out.
+    pub fn add_sources(&mut self, installs: bool) -> Result<()> {
+        let listing = self.sources(&if installs { Language::of(self.folder) } else { Vec::new() })?;
+        sources::check_count(&listing)?;
+        self.add("", self.folder, listing)
     }
 
-    /// The paths of `VOLUME` in the image that was built from the folder `source`, with those of its base.
-    pub fn volumes_of_built(&self, source: &str) -> Vec<String> {
-        self.volumes.get(source).cloned().unwrap_or_default()
+    /// Adds a file or a folder of the app, even if an ignore file names it.
+    pub fn add_ignored(&mut self, path: &str) -> Result<()> {
+        self.add("", self.folder, tree::list(self.folder, Path::new(path), &|inner| inner.ends_with(".git"))?)
     }
 
-    /// The same for any image; empty if this machine does not have it.
-    pub fn volumes_of(&self, image: &str) -> Vec<String> {
-        docker::config(self.scratch, image).map(|config| volumes(&config)).unwrap_or_default()
+    /// The app's own files.
+    pub fn source_files(&self) -> Result<SourceFiles<'a>> {
+        Ok(SourceFiles::new(self.folder, &self.sources(&Language::of(self.folder))?))
     }
 
     /// The paths in the app's folder that are shipped, and that builds see.
@@ -148,27 +112,6 @@ impl<'a> Slug<'a> {
         tree::write(&folder, name, text, is_executable)?;
         self.files.insert(name.to_owned(), SlugFile::File { path: folder.join(name), is_executable });
         Ok(())
-    }
-
-    /// The id of a new image, or that of an earlier one with the same content, whose containers can then go on running.
-    fn stable_id(&self, repository: &str, new: &str) -> Result<String> {
-        let id = docker::id(self.scratch, new)?;
-        let mut earlier = self.finished_images(repository)?;
-        if earlier.contains(&image_name(repository, &id)) {
-            return Ok(id);
-        }
-        // Of several equal images, each deploy must choose the same.
-        earlier.sort();
-        let content = docker::content(self.scratch, new)?;
-        let same =
-            earlier.iter().find(|image| docker::content(self.scratch, image).is_ok_and(|other| other == content));
-        Ok(same.and_then(|image| docker::id(self.scratch, image).ok()).unwrap_or(id))
-    }
-
-    fn finished_images(&self, repository: &str) -> Result<Vec<String>> {
-        let mut list = self.scratch.command("docker");
-        let names = program::output(list.args(["images", "--format", "{{.Repository}}:{{.Tag}}", repository]), "")?;
-        Ok(names.lines().filter(|name| !name.contains(":building-")).map(str::to_owned).collect())
     }
 
     fn build(installer: &Installer<'_>, languages: &[Language], command: &[String]) -> Result<()> {
@@ -195,35 +138,11 @@ impl<'a> Slug<'a> {
         }
     }
 
-    /// The files that no ignore file names, without what a developer has installed for these languages.
-    fn sources(&self, languages: &[Language]) -> Result<Listing> {
-        let patterns: Vec<&str> = languages.iter().flat_map(|it| it.installed()).copied().chain(NEVER).collect();
-        let folder = self.folder.to_owned();
-        let cache = self.scratch.cache().root().canonicalize().unwrap_or_default();
-        // Outside a repository, an ignore file further up is somebody else's.
-        let is_in_git = self.folder.ancestors().any(|folder| folder.join(".git").exists());
-        let mut walk = ignore::WalkBuilder::new(self.folder);
-        walk.hidden(false).ignore(false).parents(is_in_git).require_git(is_in_git).filter_entry(move |entry| {
-            let path = entry.path().strip_prefix(&folder).unwrap_or(entry.path());
-            entry.path() != cache && !patterns.iter().any(|pattern| tree::matches(pattern, path))
-        });
-        IGNORE_FILES.iter().for_each(|name| _ = walk.add_custom_ignore_filename(name));
-        let mut listing = Listing::new();
-        for entry in walk.build() {
-            let entry = entry.map_err(|error| Error::Failed(format!("cannot read the app's folder: {error}")))?;
-            let Ok(path) = entry.path().strip_prefix(self.folder) else { continue };
-            if entry.file_type().is_some_and(|kind| kind.is_dir()) {
-                check_ignore_files(entry.path())?;
-                // A build may need an empty one.
-                listing.extend((entry.depth() > 0).then(|| (path.to_owned(), Entry::Folder)));
-            } else {
-                listing.extend(tree::list(self.folder, path, &|_| false)?);
-            }
-        }
-        Ok(listing)
+    pub(super) fn sources(&self, languages: &[Language]) -> Result<Listing> {
+        sources::list(self.folder, self.scratch.cache().root(), languages)
     }
 
-    fn add(&mut self, prefix: &str, root: &Path, listing: Listing) -> Result<()> {
+    pub(super) fn add(&mut self, prefix: &str, root: &Path, listing: Listing) -> Result<()> {
         let text = |path: &Path| {
             let not_text = || Error::Input(format!("the name {path:?} is not UTF-8: rename the file, or ignore it"));
             path.to_str().map(str::to_owned).ok_or_else(not_text)
@@ -238,26 +157,4 @@ impl<'a> Slug<'a> {
         }
         Ok(())
     }
-}
-
-fn image_name(repository: &str, id: &str) -> String {
-    format!("{repository}:{:.12}", id.trim_start_matches("sha256:"))
-}
-
-fn volumes(config: &serde_json::Value) -> Vec<String> {
-    config["Volumes"].as_object().into_iter().flatten().map(|(path, _)| path.clone()).collect()
-}
-
-/// The walk passes over an ignore file that it cannot read, and the files that it names would be shipped.
-fn check_ignore_files(folder: &Path) -> Result<()> {
-    for path in IGNORE_FILES.iter().chain([&".gitignore"]).map(|name| folder.join(name)).filter(|path| path.is_file()) {
-        let bytes = std::fs::read(&path).cannot("read", &path)?;
-        if !str::from_utf8(&bytes).is_ok_and(|text| !text.replace("\r\n", "").contains(['\0', '\r'])) {
-            return Err(Error::Input(format!(
-                "cannot read {}: save it as UTF-8, with LF or CRLF line ends",
-                path.display()
-            )));
-        }
-    }
-    Ok(())
 }

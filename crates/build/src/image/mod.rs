@@ -66,6 +66,7 @@ pub fn of_dockerfile(scratch: &Scratch, folder: &Path, destination: &Destination
 /// `base`: the path of an archive or of an OCI layout, or the name of an image for Docker.
 pub fn of_app(scratch: &Scratch, app: &App, base: &str, destination: &Destination<'_>) -> Result<String> {
     let mut image = read_base(scratch, base)?;
+    let app = &app.with_fetched_runtime(scratch)?;
     let results = results(base, destination);
     let staged = app.stage(scratch, &|path| results.iter().any(|result| result == path))?;
     let own = archive::architecture();

@@ -83,6 +83,10 @@ impl Package {
 
     /// Writes a file for each format into `folder`, and returns their paths. The same source gives the same bytes.
     pub fn build(&self, scratch: &Scratch, formats: &[Format], folder: &Path) -> Result<Vec<PathBuf>> {
+        Package { app: self.app.with_fetched_runtime(scratch)?, ..self.clone() }.pack(scratch, formats, folder)
+    }
+
+    fn pack(&self, scratch: &Scratch, formats: &[Format], folder: &Path) -> Result<Vec<PathBuf>> {
         let time = source_date()?;
         let real = folder.canonicalize().unwrap_or_default();
         let is_package = |path: &Path| path.extension().is_some_and(|end| end == "deb" || end == "rpm");

@@ -112,6 +112,9 @@ struct AppFlags {
     /// Pack this folder with a bin/, such as a pinned Node.js, and use it instead of the system's interpreter
     #[arg(long, value_name = "DIR")]
     runtime: Option<PathBuf>,
+    /// Pack the runtime that the app declares, from conda-forge or from this mirror of it
+    #[arg(long, value_name = "URL", require_equals = true, conflicts_with = "runtime")]
+    fetch_runtime: Option<Option<String>>,
     /// Pack the folder as it is, without installing dependencies
     #[arg(long)]
     no_install: bool,
@@ -128,10 +131,14 @@ struct AppFlags {
 
 impl AppFlags {
     fn read(self, folder: &Path) -> Result<App, Failure> {
-        let AppFlags { name, exclude, runtime, no_install, writable, check, no_check } = self;
+        let AppFlags { name, exclude, runtime, fetch_runtime, no_install, writable, check, no_check } = self;
+        let runtime_channel = fetch_runtime.map(|mirror| regrow_build::conda::Channel::new(mirror.as_deref()));
         let check =
             if no_check { app::TrialMode::Off } else { check.map_or(app::TrialMode::Lenient, app::TrialMode::Strict) };
-        Ok(App::read(folder, app::Options { name, exclude, runtime, is_installed: no_install, writable, check })?)
+        Ok(App::read(
+            folder,
+            app::Options { name, exclude, runtime, runtime_channel, is_installed: no_install, writable, check },
+        )?)
     }
 }
 

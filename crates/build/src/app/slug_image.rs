@@ -1,0 +1,235 @@
+//! The images of a slug, from the Dockerfiles of its app.
+
+use super::Slug;
+use crate::error::{Error, Result};
+use crate::tree::{self, Entry, Listing};
+use crate::{docker, program};
+use ignore::gitignore::{Gitignore, GitignoreBuilder};
+use regrow_model::Name;
+use regrow_model::app::{BuiltImage, join};
+use regrow_model::spec::ImageSource;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::process::Command;
+use std::time::Duration;
+
+/// Images of an app that stay on the machine that builds them. The next build reuses their layers.
+const IMAGES_KEPT: usize = 3;
+/// Variables with these beginnings would act on the program `docker` itself.
+const OF_DOCKER: [&str; 6] = ["PATH", "HOME", "DOCKER_", "BUILDX_", "BUILDKIT_", "LD_"];
+
+/// The inputs of a build that are not in the spec. It can have secrets, so it has no `Debug`.
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct ImageOptions {
+    /// For the build's secrets, and for each `ARG` of the Dockerfile that its `args` lack.
+    pub variables: BTreeMap<String, String>,
+    /// Takes the newest base images.
+    pub pull: bool,
+    /// Repeats all steps.
+    pub no_cache: bool,
+}
+
+/// The settings of a built image, with those of its base.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct ImageFacts {
+    /// The TCP ports of `EXPOSE`.
+    pub exposed: Vec<u16>,
+    /// The paths of `VOLUME`.
+    pub volumes: Vec<String>,
+    /// The `--start-period` of its `HEALTHCHECK`.
+    pub start_period: Option<Duration>,
+    /// Its entrypoint is that of s6-overlay, which must be the first process.
+    pub has_own_init: bool,
+}
+
+impl<'a> Slug<'a> {
+    /// Builds an image with this machine's Docker, and adds it.
+    pub fn add_image(&mut self, app: &Name, source: &ImageSource, options: &ImageOptions) -> Result<()> {
+        let copy = self.scratch.folder("context")?;
+        tree::copy(self.folder, &self.context_files(source)?, &copy)?;
+        self.add_image_from(&copy, app, source, options)
+    }
+
+    /// The same from a folder that has only the files of [`Slug::image_context`].
+    pub fn add_image_from(
+        &mut self,
+        top: &Path,
+        app: &Name,
+        source: &ImageSource,
+        options: &ImageOptions,
+    ) -> Result<()> {
+        let scratch = self.scratch;
+        let target = BuiltImage::folder(&source.key());
+        let repository = repository(app, source);
+        let unpacked = scratch.folder(&target)?;
+        // A tag of its own, because another deploy may be building the same app.
+        let building = format!("{repository}:building-{}", scratch.id());
+        let mut build = scratch.command("docker");
+        // An attestation has the time of the build, and would give the same image a new id.
+        build.env("BUILDX_NO_DEFAULT_ATTESTATIONS", "1");
+        build.args(["build", "--force-rm", "--tag", &building]);
+        add_options(&mut build, &top.join(dockerfile_of(source)?), source, options)?;
+        program::run(build.arg("--").arg(top.join(&source.folder)))?;
+        let id = self.stable_id(&repository, &building)?;
+        let name = image_name(&repository, &id);
+        let docker = |words: &[&str]| program::output(scratch.command("docker").args(words), "");
+        docker(&["tag", &id, &name])?;
+        docker(&["rmi", &building])?;
+        let archive = scratch.root().join("image.tar");
+        docker::save(scratch, &[&name], &archive)?;
+        tree::unpack(&archive, &unpacked)?;
+        tree::remove(&archive)?;
+        self.add(&target, &unpacked, tree::list_all(&unpacked)?)?;
+        // The newest come first. Docker keeps one that a container uses.
+        let known = self.finished_images(&repository)?;
+        let earlier = known.iter().filter(|other| **other != name);
+        earlier.skip(IMAGES_KEPT - 1).for_each(|old| _ = docker(&["rmi", old]));
+        let config = docker::config(scratch, &id)?;
+        let ports = config["ExposedPorts"].as_object().into_iter().flatten();
+        let facts = ImageFacts {
+            exposed: ports.filter_map(|(port, _)| port.strip_suffix("/tcp")?.parse().ok()).collect(),
+            volumes: volumes(&config),
+            start_period: config["Healthcheck"]["StartPeriod"].as_u64().map(Duration::from_nanos),
+            has_own_init: config["Entrypoint"][0] == "/init",
+        };
+        self.add_record(source, &BuiltImage { name, id }, facts)
+    }
+
+    /// Adds a name in place of an image, for a plan without a build.
+    pub fn add_unbuilt_image(&mut self, app: &Name, source: &ImageSource) -> Result<()> {
+        let dockerfile = regrow_text::read(&self.folder.join(dockerfile_of(source)?))?;
+        let exposed = arguments_of("EXPOSE", &dockerfile).filter_map(|port| port.trim_end_matches("/tcp").parse().ok());
+        let image =
+            BuiltImage { name: format!("{}:not-built", repository(app, source)), id: format!("sha256:{:064}", 0) };
+        self.add_record(source, &image, ImageFacts { exposed: exposed.collect(), ..ImageFacts::default() })
+    }
+
+    /// The files that a node needs to build an image. Those in `.dockerignore` stay on this machine.
+    pub fn image_context(&self, source: &ImageSource) -> Result<Slug<'a>> {
+        let own = docker_files(source)?;
+        let ignored = own[1..].iter().find_map(|file| regrow_text::read(&self.folder.join(file)).ok());
+        let ignored = dockerignore(&ignored.unwrap_or_default());
+        let is_ignored = |inside: &Path| ignored.matched(inside, false).is_ignore();
+        let mut files = self.context_files(source)?;
+        files.retain(|path, _| {
+            own.iter().any(|file| path == file) || !path.strip_prefix(&source.folder).is_ok_and(is_ignored)
+        });
+        let mut context = Slug::new(self.scratch, self.folder);
+        context.add("", self.folder, files).map(|()| context)
+    }
+
+    /// The paths of `VOLUME` in any image; empty if this machine does not have it.
+    pub fn volumes_of(&self, image: &str) -> Vec<String> {
+        docker::config(self.scratch, image).map(|config| volumes(&config)).unwrap_or_default()
+    }
+
+    fn context_files(&self, source: &ImageSource) -> Result<Listing> {
+        let dockerfile = self.folder.join(dockerfile_of(source)?);
+        if !dockerfile.exists() {
+            let name = dockerfile.file_name().unwrap_or_default().display();
+            return Err(Error::Input(format!("there is no {name} in {}", dockerfile.with_file_name("").display())));
+        }
+        let mut files = self.sources(&[])?;
+        files.retain(|path, _| path.starts_with(&source.folder));
+        // With `COPY .`, each change of the spec would make a new image.
+        files.remove(Path::new(regrow_client::bundle::DEFAULT));
+        let own = docker_files(source)?.into_iter().filter(|path| self.folder.join(path).is_file());
+        files.extend(own.map(|path| (path.into(), Entry::File { is_executable: false })));
+        Ok(files)
+    }
+
+    fn add_record(&mut self, source: &ImageSource, image: &BuiltImage, facts: ImageFacts) -> Result<()> {
+        self.images.insert(source.key(), facts);
+        self.add_text(&BuiltImage::file(&source.key()), &serde_json::json!(image).to_string(), false)
+    }
+
+    /// The id of a new image, or that of an earlier one with the same content, whose containers can then go on running.
+    fn stable_id(&self, repository: &str, new: &str) -> Result<String> {
+        let id = docker::id(self.scratch, new)?;
+        let mut earlier = self.finished_images(repository)?;
+        if earlier.contains(&image_name(repository, &id)) {
+            return Ok(id);
+        }
+        // Of several equal images, each deploy must choose the same.
+        earlier.sort();
+        let content = docker::content(self.scratch, new)?;
+        let same =
+            earlier.iter().find(|image| docker::content(self.scratch, image).is_ok_and(|other| other == content));
+        Ok(same.and_then(|image| docker::id(self.scratch, image).ok()).unwrap_or(id))
+    }
+
+    fn finished_images(&self, repository: &str) -> Result<Vec<String>> {
+        let mut list = self.scratch.command("docker");
+        let names = program::output(list.args(["images", "--format", "{{.Repository}}:{{.Tag}}", repository]), "")?;
+        Ok(names.lines().filter(|name| !name.contains(":building-")).map(str::to_owned).collect())
+    }
+}
+
+/// The values of variables and secrets are in the environment, which other users cannot read.
+fn add_options(build: &mut Command, dockerfile: &Path, source: &ImageSource, options: &ImageOptions) -> Result<()> {
+    build.arg("--file").arg(dockerfile);
+    build.args(source.build.target.iter().map(|target| format!("--target={target}")));
+    build.args(options.pull.then_some("--pull"));
+    build.args(options.no_cache.then_some("--no-cache"));
+    build.args(source.build.args.iter().map(|(name, value)| format!("--build-arg={name}={value}")));
+    let text = regrow_text::read(dockerfile).unwrap_or_default();
+    let is_free = |name: &&str| {
+        !source.build.args.contains_key(*name) && !OF_DOCKER.iter().any(|prefix| name.starts_with(prefix))
+    };
+    let declared = arguments_of("ARG", &text).filter_map(|word| word.split('=').next()).filter(is_free);
+    for (name, value) in declared.filter_map(|name| options.variables.get_key_value(name)) {
+        build.arg(format!("--build-arg={name}")).env(name, value);
+    }
+    for (number, (id, variable)) in source.build.secrets.iter().enumerate() {
+        let missing =
+            || Error::Input(format!("the build's secret `{id}` needs the variable {variable}, which is not set"));
+        let passed = format!("REGROW_BUILD_SECRET_{number}");
+        build.env(&passed, options.variables.get(variable).ok_or_else(missing)?);
+        build.arg(format!("--secret=id={id},env={passed}")).env("DOCKER_BUILDKIT", "1");
+    }
+    Ok(())
+}
+
+fn arguments_of<'a>(instruction: &'a str, dockerfile: &'a str) -> impl Iterator<Item = &'a str> {
+    let lines = dockerfile.lines().filter_map(|line| line.trim_start().split_once(char::is_whitespace));
+    lines.filter(|(first, _)| first.eq_ignore_ascii_case(instruction)).flat_map(|(_, rest)| rest.split_whitespace())
+}
+
+fn dockerfile_of(source: &ImageSource) -> Result<String> {
+    source.dockerfile().ok_or_else(|| Error::Input("the Dockerfile is outside the app's folder".to_owned()))
+}
+
+/// `docker build` gets these even if they are ignored: the Dockerfile, and its ignore files in the order of preference.
+fn docker_files(source: &ImageSource) -> Result<[String; 3]> {
+    let dockerfile = dockerfile_of(source)?;
+    Ok([dockerfile.clone(), dockerfile + ".dockerignore", join(&source.folder, ".dockerignore").unwrap_or_default()])
+}
+
+/// Unlike git's, all of Docker's patterns begin at the top. One that cannot be read here is left to Docker.
+fn dockerignore(text: &str) -> Gitignore {
+    let mut builder = GitignoreBuilder::new("");
+    for line in text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#')) {
+        let (sign, pattern) = line.split_at(usize::from(line.starts_with('!')));
+        let pattern = pattern.trim().trim_start_matches("./").trim_matches('/');
+        // The last pattern that matches a file or one of its folders decides.
+        for inside in ["", "/**"] {
+            let _ = builder.add_line(None, &format!("{sign}/{pattern}{inside}"));
+        }
+    }
+    builder.build().unwrap_or_else(|_| Gitignore::empty())
+}
+
+fn repository(app: &Name, source: &ImageSource) -> String {
+    let folder = BuiltImage::folder(&source.key());
+    format!("{}{app}{}", BuiltImage::REPOSITORY_PREFIX, folder.trim_start_matches(BuiltImage::PREFIX))
+}
+
+fn image_name(repository: &str, id: &str) -> String {
+    format!("{repository}:{:.12}", id.trim_start_matches("sha256:"))
+}
+
+fn volumes(config: &serde_json::Value) -> Vec<String> {
+    config["Volumes"].as_object().into_iter().flatten().map(|(path, _)| path.clone()).collect()
+}

@@ -1,0 +1,14 @@
+#!/bin/sh
+# Usage: install.sh MICROMAMBA PREFIX CHANNEL PACKAGE…
+set -eu
+installer=$1 prefix=$2 channel=$3
+shift 3
+mkdir -p "$prefix/conda-meta"
+: >"$prefix/conda-meta/history"
+# The downloads are inside the prefix, so that their files are linked and not copied, and no installation trusts another's.
+HOME=$prefix/.downloads "$installer" install --yes --quiet --no-rc --no-pyc --root-prefix "$prefix/.downloads" --prefix "$prefix" \
+    --override-channels --channel "$channel" "$@"
+cd "$prefix"
+rm -rf .downloads share/doc share/info share/man
+# No app may write here, so each would compile Python's own library at every start.
+[ ! -x bin/python3 ] || bin/python3 -m compileall -qq -j 0 -x '/(site-packages|test|idlelib|lib2to3|tkinter|turtledemo)/' lib/python3.*/ || true
