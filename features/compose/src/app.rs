@@ -1,56 +1,43 @@
 //! The differences for `regrow deploy`, which builds the images and keeps passwords out of the spec.
 
+use crate::domains::{self, published};
 use crate::dotenv::is_password;
 use crate::node::Node;
 use crate::project::Project;
 use crate::{Error, Severity, Variables};
-use regrow_model::app::join;
 use regrow_model::duration::Span;
-use regrow_model::spec::{ExtraPort, TimeLimit, Volume};
+use regrow_model::spec::{TimeLimit, Volume};
 use regrow_model::{Domain, Name};
 use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The keys whose values would show in plans and in the list of processes.
 const VISIBLE: [&str; 4] = ["command", "entrypoint", "healthcheck.test", "labels"];
-
-/// Ports that speak no plain HTTP: SSH, HTTPS, MySQL, PostgreSQL, AMQP, Redis, memcached and MongoDB.
-const NOT_HTTP: [u64; 8] = [22, 443, 3306, 5432, 5672, 6379, 11211, 27017];
 
 const LESS_OPEN: &str = "This is published only at the node's address, which is 127.0.0.1 on a single machine and the private \
                          one in a private network. To open it to everybody, write `0.0.0.0:HOST:INSIDE`.";
 
 /// The settings of an app that a Compose file cannot have.
+#[derive(Default)]
 pub struct App<'a> {
-    /// For the service `web`, or the only one with a port for HTTP.
-    pub domains: &'a [Domain],
+    /// Each with its service; `None`: the one that visitors come to.
+    pub domains: Vec<(Option<String>, Domain)>,
+    /// The domains that it has now, by group.
+    pub current_domains: BTreeMap<String, Vec<Domain>>,
+    /// These groups stay if no profile is named, so that a forgotten flag removes no service.
+    pub current_groups: BTreeSet<String>,
+    /// The files that override the first.
+    pub overrides: Vec<&'a str>,
+    /// The paths of the files in its release.
+    pub shipped: BTreeSet<String>,
+    /// Edition 2: `restart: on-failure` and `pull_policy: always` have their effect, and a proxy comes before the service `web`.
+    pub follows_policies: bool,
     /// Its name as a copy: it runs beside another app from the same file, which has the fixed ports of the node.
     pub copy: Option<&'a str>,
     /// The caller sets [`crate::Translation::secrets`]. A deploy from git uses only their names.
     pub sets_secrets: bool,
     /// Its containers reach each other on any node, without publishing a port.
     pub may_spread: bool,
-}
-
-/// `image` for a service with `build`.
-pub(crate) fn image(build: &Node) -> Result<String, Error> {
-    let context = build.as_text().or(build.text("context")).unwrap_or(".");
-    let changes_image = |node: &&Node| match node.key.as_str() {
-        "dockerfile" => !matches!(node.as_text(), Some("Dockerfile" | "./Dockerfile")),
-        // The last two become notes.
-        "context" | "cache_from" | "pull" => false,
-        key if key.starts_with("x-") => false,
-        _ => !node.items().is_empty() || !node.entries().is_empty(),
-    };
-    if let Some(other) = build.entries().iter().find(changes_image) {
-        return Err(
-            other.invalid("only the `Dockerfile` of `context` is built; write this into it, or name a pushed `image`")
-        );
-    }
-    match join("", context).filter(|_| !context.contains(':')) {
-        Some(folder) if folder.is_empty() => Ok(".".to_owned()),
-        Some(folder) => Ok(format!("./{folder}")),
-        None => Err(build.invalid("the context must be in the app's folder")),
-    }
 }
 
 /// Keeps the value of a variable as a secret, and returns what the spec says in its place.
@@ -68,10 +55,14 @@ pub(crate) fn secret(project: &Project<'_>, service: &Node, variable: &str, valu
 
 pub(crate) fn complete(project: &Project<'_>, app: &App<'_>, spec: &mut Value) -> Result<(), Error> {
     check_passwords(project)?;
-    let web = if app.domains.is_empty() { None } else { Some(web(project, spec)?) };
+    let sites = domains::assign(project, app, spec)?;
+    if app.copy.is_some() && sites.len() > 1 {
+        return Err(Error::invalid("--domain", "a copy can have domains for only one service"));
+    }
     for (name, service) in &project.services {
         let group = &mut spec["groups"][name];
-        let port = web.filter(|(web, _)| *web == name).map(|(_, port)| port);
+        crate::app_mounts::adapt(app, service, group);
+        let port = sites.get(name).map(|site| site.port);
         if let Some(port) = port {
             if let Some(ports) = service.get("ports").filter(|_| published(group).any(|other| other != port)) {
                 let advice =
@@ -79,7 +70,7 @@ pub(crate) fn complete(project: &Project<'_>, app: &App<'_>, spec: &mut Value) -
                 ports.note(Severity::Lost, &advice);
             }
             group["port"] = json!(port);
-            group["domain"] = json!(app.domains);
+            group["domain"] = json!(sites[name].domains);
         }
         allow_initialisation(group);
         // With a free port, a new instance can start before the old one stops.
@@ -149,7 +140,7 @@ fn allow_initialisation(group: &mut Value) {
     }
 }
 
-fn volumes(group: &Value) -> impl Iterator<Item = Volume> {
+pub(crate) fn volumes(group: &Value) -> impl Iterator<Item = Volume> {
     group["volumes"].as_array().into_iter().flatten().filter_map(|volume| volume.as_str()?.parse().ok())
 }
 
@@ -168,30 +159,6 @@ fn spread(name: &str, spec: &mut Value) {
         group["service"] = json!(name);
         spec["services"][name] = json!({"checks": [{"process": true}]});
     }
-}
-
-/// The group that gets the domain, and its port.
-fn web<'a>(project: &'a Project<'_>, spec: &Value) -> Result<(&'a String, u64), Error> {
-    let with_port = |(name, service): &'a (String, &Node)| {
-        let exposed =
-            service.list("expose").iter().filter_map(|it| it.as_text()?.trim_end_matches("/tcp").parse().ok());
-        Some((name, published(&spec["groups"][name]).chain(exposed).find(|port| !NOT_HTTP.contains(port))?))
-    };
-    if let Some(web) = project.services.iter().find(|(_, service)| service.key == "web") {
-        return with_port(web).ok_or_else(|| web.1.invalid("a domain needs its port for HTTP in `ports` or `expose`"));
-    }
-    let why = "a domain needs a service named `web`, or only one with a port for HTTP in `ports` or `expose`";
-    match project.services.iter().filter_map(with_port).collect::<Vec<_>>()[..] {
-        [only] => Ok(only),
-        _ => Err(Error::invalid("services", why)),
-    }
-}
-
-/// The TCP ports inside the container.
-fn published(group: &Value) -> impl Iterator<Item = u64> {
-    let extra = group["extra_ports"].as_array().into_iter().flatten();
-    let extra = extra.filter_map(|port| serde_json::from_value::<ExtraPort>(port.clone()).ok());
-    group["port"].as_u64().into_iter().chain(extra.filter(|port| !port.udp).map(|port| port.inside.into()))
 }
 
 fn check_passwords(project: &Project<'_>) -> Result<(), Error> {

@@ -5,25 +5,38 @@ use crate::node::Node;
 use crate::note::{self, Note, Severity};
 use crate::project::{Project, is_not_in_names, slug};
 use crate::{
-    App, Error, FILE_NAMES, Input, Translation, Variables, app, first_format, health, service, variables, write, yaml,
+    App, Error, Input, OVERRIDE_FILE_NAMES, Translation, Variables, app, health, merge, service, variables, write,
 };
 use regrow_model::limits::GROUP_NAME_LENGTH_MAX;
 use serde_json::{Value, json};
 
+const UNREAD_OVERRIDE: &str = "This is not read. To merge it, name both files with `--file`.";
+
 /// While the spec is JSON, null and empty collections stand for defaults.
 pub(crate) fn translate(input: &Input<'_>, app: Option<&App<'_>>) -> Result<Translation, Error> {
     let mut notes = Vec::new();
-    let document = first_format::upgrade(yaml::parse(input.text)?);
+    let overrides = app.map_or(&[][..], |app| &app.overrides);
+    let document = merge::load(input, overrides)?;
     let mut variables = variables(input, &mut notes)?;
     let name_in_compose = name(&Input { project_name: None, folder: "", ..*input }, &document, &variables).ok();
     let name = name(input, &document, &variables)?;
     variables.insert("COMPOSE_PROJECT_NAME".to_owned(), name.clone());
     let root = &Node::new(&document, String::new(), "", &variables)?;
-    let services = services(input, root, &variables, app.map(|_| name.as_str()))?;
+    let services = services(input, root, &variables, app.map(|app| (name.as_str(), app)))?;
     let copy = app.filter(|app| app.sets_secrets).and_then(|app| app.copy);
     let copy = copy.map(|name| CopyVariables::read(input, name)).transpose()?;
-    let project =
-        Project { input, name, services, variables, root, is_app: app.is_some(), copy, secrets: Default::default() };
+    let project = Project {
+        input,
+        name,
+        services,
+        variables,
+        root,
+        is_app: app.is_some(),
+        follows_policies: app.is_some_and(|app| app.follows_policies),
+        build_variables: Default::default(),
+        copy,
+        secrets: Default::default(),
+    };
 
     let mut spec = json!({if project.is_app { "app" } else { "cluster" }: project.name, "services": {}, "groups": {}});
     let mut bytes = 0;
@@ -57,9 +70,14 @@ pub(crate) fn translate(input: &Input<'_>, app: Option<&App<'_>>) -> Result<Tran
             unused.differs("No imported service uses this, so it is left out.");
         }
     }
-    for file in FILE_NAMES.map(|name| name.replace('.', ".override.")) {
-        if (input.read)(&file) != Ok(None) {
-            note::add(&mut notes, Severity::Lost, &file, note::OTHER_FILE);
+    for file in OVERRIDE_FILE_NAMES.into_iter().filter(|_| overrides.is_empty() && !project.follows_policies) {
+        if (input.read)(file) != Ok(None) {
+            note::add(
+                &mut notes,
+                Severity::Lost,
+                file,
+                if project.is_app { UNREAD_OVERRIDE } else { note::OTHER_FILE },
+            );
         }
     }
     for name in ["COMPOSE_FILE", "COMPOSE_ENV_FILES"].into_iter().filter(|name| project.variables.contains_key(*name)) {
@@ -79,6 +97,7 @@ pub(crate) fn translate(input: &Input<'_>, app: Option<&App<'_>>) -> Result<Tran
         spec: write::spec(&spec, &notes, command),
         notes,
         secrets: project.secrets.take(),
+        build_variables: project.build_variables.take(),
         external: app::external_names(&project, &spec),
     })
 }
@@ -116,9 +135,9 @@ fn services<'a>(
     input: &Input<'_>,
     root: &'a Node,
     variables: &Variables,
-    app: Option<&str>,
+    app: Option<(&str, &App<'_>)>,
 ) -> Result<Vec<(String, &'a Node)>, Error> {
-    let prefix = app.map(|app| format!("{app}-")).unwrap_or_default();
+    let prefix = app.map(|(name, _)| format!("{name}-")).unwrap_or_default();
     let active: Vec<&str> = match variables.get("COMPOSE_PROFILES") {
         Some(list) if input.profiles.is_empty() => list.split(',').map(str::trim).collect(),
         _ => input.profiles.iter().map(String::as_str).collect(),
@@ -127,16 +146,20 @@ fn services<'a>(
     for (key, service) in root.names("services") {
         let profiles = service.names("profiles");
         let name: String = prefix.chars().chain(slug(key).chars()).take(GROUP_NAME_LENGTH_MAX).collect();
-        if !profiles.is_empty() && !active.contains(&"*") && !profiles.iter().any(|(name, _)| active.contains(name)) {
+        let stays = active.is_empty() && app.is_some_and(|(_, app)| app.current_groups.contains(&name));
+        if !profiles.is_empty()
+            && !stays
+            && !active.contains(&"*")
+            && !profiles.iter().any(|(name, _)| active.contains(name))
+        {
             let why = "This is left out because its profiles are not active.";
             service.skip();
             match app {
-                Some(_) => service.lose(&format!("{why} To run it, name one in the variable `COMPOSE_PROFILES`.")),
+                Some(_) => service.lose(&format!("{why} To run it, add `--profile NAME`, or set `COMPOSE_PROFILES`.")),
                 None => service.differs(&format!("{why} Add `--profile NAME` to import it.")),
             }
         } else if service.text("image").is_none() && service.get("build").is_none() {
-            service
-                .lose("There is no `image` or `build`. For `extends`, import the output of `docker compose config`.");
+            service.lose("There is no `image` or `build`.");
         } else if services.iter().any(|(other, _)| *other == name) {
             return Err(service.invalid(&format!("another service also becomes the group `{name}`; rename one")));
         } else {
@@ -148,7 +171,7 @@ fn services<'a>(
     }
     if services.is_empty() {
         let why = "no active service has `image` or `build`\n  \
-                   choose a profile with COMPOSE_PROFILES; for `include` or `extends`, import the output of `docker compose config`";
+                   choose a profile with COMPOSE_PROFILES; for `include`, import the output of `docker compose config`";
         return Err(Error::invalid("services", why));
     }
     Ok(services)

@@ -28,6 +28,8 @@ pub(crate) fn translate(project: &Project<'_>, service: &Node, group: &mut Value
     // Regrow replaces nothing in checks, so dollar signs stay single.
     let command = match test.as_slice() {
         [] if project.awaits(service, "service_healthy") => return Some(of_image(service, group)),
+        // Any check of the image stays as it is.
+        [] if node.entries().iter().all(|entry| entry.key == "disable") => return None,
         [line] if node.text("test").is_some() => vec!["/bin/sh", "-c", line],
         ["CMD-SHELL", words @ ..] if !words.is_empty() => [&["/bin/sh", "-c"], words].concat(),
         ["CMD", program, ..] if !program.contains(' ') => test[1..].to_vec(),

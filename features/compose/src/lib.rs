@@ -1,6 +1,6 @@
 //! Translates a Compose file into a spec.
 //!
-//! `yaml` parses the file, `node` interpolates it, `document` and `service` translate it, and `write` prints the spec.
+//! `yaml` parses the file, `merge` adds those that it is merged with, `node` interpolates it, `document` and `service` translate it, and `write` prints the spec.
 //!
 //! Nothing is dropped silently: each value records whether it was read, and the unread ones become [`Note`]s. Notes name
 //! keys and never values, which may be passwords. The spec is loaded once before it is returned.
@@ -8,14 +8,18 @@
 //! Source: the Compose Specification, and compose-go where that leaves something open.
 
 mod app;
+mod app_mounts;
 mod command;
 mod copy;
 mod document;
+mod domains;
 pub mod dotenv;
 mod environment;
 mod first_format;
 mod health;
+mod image_build;
 mod limits;
+mod merge;
 mod networks;
 mod node;
 mod note;
@@ -38,6 +42,27 @@ use std::collections::BTreeMap;
 
 /// The usual names of a Compose file, in order of preference.
 pub const FILE_NAMES: [&str; 4] = ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"];
+
+/// The files that Compose merges into its default one, in order of preference.
+pub const OVERRIDE_FILE_NAMES: [&str; 4] =
+    ["compose.override.yaml", "compose.override.yml", "docker-compose.override.yml", "docker-compose.override.yaml"];
+
+/// Images that developers run beside an app that is not in a container.
+const BACKING_IMAGES: [&str; 13] = [
+    "postgres",
+    "postgis",
+    "pgvector",
+    "mysql",
+    "mariadb",
+    "mongo",
+    "redis",
+    "valkey",
+    "memcached",
+    "rabbitmq",
+    "minio",
+    "mailpit",
+    "mailhog",
+];
 
 /// A Compose file and its surroundings.
 pub struct Input<'a> {
@@ -70,6 +95,8 @@ pub struct Translation {
     pub notes: Vec<Note>,
     /// For an app, the values of the secrets that the spec names.
     pub secrets: BTreeMap<Name, String>,
+    /// For an app, the confidential arguments and the secrets of its builds.
+    pub build_variables: Variables,
     /// The value of `external`, for an app whose names are local.
     pub external: Vec<String>,
 }
@@ -117,6 +144,18 @@ pub fn written_name(text: &str, env_text: &str) -> Option<String> {
     let _ = variables::read(".env", env_text, &Variables::new(), &mut variables);
     let in_file = || yaml::parse(text).ok()?.get("name")?.as_str().map(str::to_owned);
     variables.remove("COMPOSE_PROJECT_NAME").filter(|name| !name.is_empty()).or_else(in_file)
+}
+
+/// Whether a Compose file has only databases and the like, and so not the app of its folder.
+pub fn has_only_backing_services(text: &str) -> bool {
+    let is_backing = |service: &serde_json::Value| {
+        let name = service["image"]
+            .as_str()
+            .and_then(|image| regrow_model::image::ImageName::of(image).path.rsplit('/').next());
+        service["build"].is_null() && name.is_some_and(|name| BACKING_IMAGES.contains(&name))
+    };
+    let document = yaml::parse(text).unwrap_or_default();
+    document["services"].as_object().is_some_and(|services| services.values().all(is_backing))
 }
 
 fn checked(translation: Translation) -> Result<Translation, Error> {

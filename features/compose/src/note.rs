@@ -57,7 +57,7 @@ pub(crate) fn add(notes: &mut Vec<Note>, severity: Severity, place: &str, advice
 /// The advice for a key that is not translated.
 pub(crate) fn advice(key: &str) -> &'static str {
     match key {
-        "extends" | "include" => OTHER_FILE,
+        "include" => OTHER_FILE,
         "container_name" | "hostname" | "aliases" | "external_links" | "ipv4_address" | "ipv6_address" => {
             "Containers reach each other by the names of their groups. Use these instead of other names or addresses."
         }

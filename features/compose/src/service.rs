@@ -2,18 +2,23 @@
 
 use crate::node::Node;
 use crate::project::Project;
-use crate::{Error, Severity, app, command, environment, limits, networks, ports, settings, volumes};
+use crate::{Error, Severity, command, environment, image_build, limits, networks, ports, settings, volumes};
 use regrow_model::duration::Span;
-use regrow_model::spec::Stop;
+use regrow_model::spec::{ImageBuild, ImageSource, Stop};
 use serde_json::{Value, json};
 
 const COMPLETED: &str = "service_completed_successfully";
+/// The beginnings of words in the names of services that run once.
+const TASK_WORDS: [&str; 6] = ["migrat", "init", "setup", "seed", "create", "bootstrap"];
 
 pub(crate) fn translate(project: &Project<'_>, name: &str, service: &Node) -> Result<Value, Error> {
+    let (image, build) = image(project, service)?;
     // The nulls fix the order of keys that are set later.
     let mut group = json!({
         "provider": "docker",
-        "image": image(project, service)?,
+        "image": image,
+        "build": build,
+        "pull": project.follows_policies.then(|| service.parse("pull_policy", pulls_always)).flatten().filter(|pulls| *pulls),
         "service": null,
         "size": null,
         "once": null,
@@ -42,11 +47,15 @@ pub(crate) fn translate(project: &Project<'_>, name: &str, service: &Node) -> Re
     Ok(group)
 }
 
-fn image(project: &Project<'_>, service: &Node) -> Result<String, Error> {
+fn image(project: &Project<'_>, service: &Node) -> Result<(String, ImageBuild), Error> {
+    let built = |build| {
+        let ImageSource { folder, build } = image_build::translate(project, build)?;
+        Ok((if folder.is_empty() { ".".to_owned() } else { format!("./{folder}") }, build))
+    };
     let named = service.text("image");
     if let Some(build) = service.get("build") {
         if project.is_app {
-            return app::image(build);
+            return built(build);
         }
         build.lose(
             "Regrow does not build images. With the group's `image`, run `docker build -t IMAGE FOLDER` \
@@ -57,9 +66,14 @@ fn image(project: &Project<'_>, service: &Node) -> Result<String, Error> {
     let is_same = |other: &&Node| other.text("image").map(untagged) == named.map(untagged);
     let shared = project.services.iter().map(|(_, other)| *other).filter(is_same).find_map(|other| other.get("build"));
     if let Some(build) = shared.filter(|_| project.is_app) {
-        return app::image(build);
+        return built(build);
     }
-    Ok(named.map_or_else(|| format!("{}-{}", project.name, service.key.to_lowercase()), str::to_owned))
+    let name = named.map_or_else(|| format!("{}-{}", project.name, service.key.to_lowercase()), str::to_owned);
+    Ok((name, ImageBuild::default()))
+}
+
+fn pulls_always(policy: &str) -> Option<bool> {
+    ["always", "missing", "if_not_present", "build"].contains(&policy).then_some(policy == "always")
 }
 
 fn untagged(image: &str) -> &str {
@@ -92,11 +106,17 @@ fn size(project: &Project<'_>, service: &Node, group: &mut Value) {
     }
 }
 
-/// Servers often have `restart: on-failure` too. Ports and health checks tell them apart from tasks.
+/// Servers and workers often have `restart: on-failure` too. Ports, health checks and names tell them apart from tasks.
 fn runs_once(project: &Project<'_>, service: &Node) -> bool {
     let is_server = ["ports", "expose", "healthcheck.test"].into_iter().any(|key| service.get(key).is_some())
         || project.awaits(service, "service_healthy");
-    (restarts_always(service) == Some(false) && !is_server)
+    let policy = ["deploy.restart_policy.condition", "restart"]
+        .into_iter()
+        .find_map(|key| service.parse(key, |policy| policy.starts_with("on-failure").then_some(())));
+    let is_named_as_task =
+        service.key.split(['-', '_']).any(|word| TASK_WORDS.iter().any(|start| word.starts_with(start)));
+    let is_worker = project.follows_policies && policy.is_some() && !is_named_as_task;
+    (restarts_always(service) == Some(false) && !is_server && !is_worker)
         || service.parse("deploy.mode", |mode| mode.ends_with("-job").then_some(())).is_some()
 }
 

@@ -1,6 +1,7 @@
 //! Parses YAML with anchors and merge keys. Every scalar except null stays text, so `1.10` and `no` keep their spelling.
 
 use crate::Error;
+use crate::merge::{OVERRIDE, RESET};
 use granit_parser::{Event, Parser, ScalarStyle};
 use regrow_model::limits::{SPEC_BYTES_MAX, SPEC_DEPTH_MAX};
 use serde_json::{Map, Value};
@@ -9,17 +10,23 @@ use std::collections::BTreeMap;
 pub(crate) fn parse(text: &str) -> Result<Value, Error> {
     // The anchor and the items of each unfinished collection. In a map, keys and values alternate.
     let mut open: Vec<(usize, Vec<Value>)> = Vec::new();
+    let mut open_tags = Vec::new();
     let mut anchors = BTreeMap::<usize, Value>::new();
     let (mut root, mut copied_bytes) = (None, 0);
     for next in Parser::new_from_str(text) {
         let (event, span) = next.map_err(|error| Error::invalid("not valid YAML", error.to_string()))?;
         let invalid = |why: &str| Error::invalid(format!("line {}", span.start.line()), why);
-        if event.tag().is_some_and(|tag| tag.core_suffix().is_none()) {
-            return Err(invalid("tags such as `!reset` are not read; import the output of `docker compose config`"));
+        let mut tag = event.tag().filter(|tag| tag.core_suffix().is_none()).map(ToString::to_string);
+        if tag.as_deref().is_some_and(|tag| ![RESET, OVERRIDE].contains(&tag)) {
+            return Err(invalid("the only tags are `!reset` and `!override`"));
+        }
+        if matches!(event, Event::SequenceEnd | Event::MappingEnd) {
+            tag = open_tags.pop().flatten();
         }
         let (anchor, value) = match &event {
             Event::SequenceStart(_, anchor, _) | Event::MappingStart(_, anchor, _) => {
                 open.push((*anchor, Vec::new()));
+                open_tags.push(tag);
                 continue;
             }
             Event::SequenceEnd => open.pop().map(|(anchor, items)| (anchor, items.into())).unwrap_or_default(),
@@ -31,6 +38,10 @@ pub(crate) fn parse(text: &str) -> Result<Value, Error> {
             Event::Scalar(text, _, anchor, _) => (*anchor, text.as_ref().into()),
             Event::Alias(id) => (0, anchors.get(id).ok_or_else(|| invalid("an alias contains itself"))?.clone()),
             _ => continue,
+        };
+        let value = match tag {
+            Some(tag) => Value::from_iter([(tag, value)]),
+            None => value,
         };
         if anchor > 0 || matches!(event, Event::Alias(_)) {
             copied_bytes += value.to_string().len();

@@ -192,9 +192,17 @@ fn an_app_has_its_images_built_and_its_passwords_in_secrets() {
             environment: {URL: 'pg://a:${PASSWORD}@db', LEVEL: '${LEVEL:-high}', V: null}}
       db: {image: db, command: [serve, '${V}']}";
     let domains = ["shop.test".parse().unwrap()];
-    let Translation { spec, secrets, .. } =
-        translate_app(&input(text), &App { domains: &domains, copy: None, sets_secrets: true, may_spread: false })
-            .unwrap();
+    let Translation { spec, secrets, .. } = translate_app(
+        &input(text),
+        &App {
+            domains: domains.iter().cloned().map(|domain| (None, domain)).collect(),
+            copy: None,
+            sets_secrets: true,
+            may_spread: false,
+            ..App::default()
+        },
+    )
+    .unwrap();
     assert!(!spec.contains("hunter2"), "{spec}");
     assert_eq!(json!(secrets), json!({"myshop-api-url": "pg://a:hunter2@db", "myshop-api-v": "v"}));
     let spec = json!(regrow_spec::load(&[SourceFile { name: String::new(), text: spec }]).unwrap());
@@ -214,10 +222,18 @@ fn an_app_has_its_images_built_and_its_passwords_in_secrets() {
         ("image: a, expose: [80], env_file: cut.env", "Line 1 uses a variable"),
     ] {
         let text = format!("services: {{web: {{{service}}}}}");
-        let why =
-            translate_app(&input(&text), &App { domains: &domains, copy: None, sets_secrets: true, may_spread: false })
-                .unwrap_err()
-                .to_string();
+        let why = translate_app(
+            &input(&text),
+            &App {
+                domains: domains.iter().cloned().map(|domain| (None, domain)).collect(),
+                copy: None,
+                sets_secrets: true,
+                may_spread: false,
+                ..App::default()
+            },
+        )
+        .unwrap_err()
+        .to_string();
         assert!(why.contains(expected) && !why.contains("hunter2"), "{why}");
     }
 }
@@ -232,7 +248,13 @@ fn an_app_shares_its_builds_and_its_domain_leads_to_http() {
     let (domains, env_files) = (["shop.test".parse().unwrap()], ["web.env".to_owned()]);
     let Translation { spec, notes, .. } = translate_app(
         &Input { env_files: &env_files, ..input(text) },
-        &App { domains: &domains, copy: None, sets_secrets: true, may_spread: false },
+        &App {
+            domains: domains.iter().cloned().map(|domain| (None, domain)).collect(),
+            copy: None,
+            sets_secrets: true,
+            may_spread: false,
+            ..App::default()
+        },
     )
     .unwrap();
     assert_eq!(
@@ -251,7 +273,13 @@ fn in_a_private_network_only_groups_with_data_stay_on_one_node() {
       cache: {image: redis}
       db: {image: db, volumes: ['data:/data']}
       backup: {image: backup, volumes: ['data:/data:ro']}";
-    let app = App { domains: &["shop.test".parse().unwrap()], copy: None, sets_secrets: true, may_spread: true };
+    let app = App {
+        domains: ["shop.test".parse().unwrap()].iter().cloned().map(|domain| (None, domain)).collect(),
+        copy: None,
+        sets_secrets: true,
+        may_spread: true,
+        ..App::default()
+    };
     let text = translate_app(&Input { node: Some("n1"), ..input(text) }, &app).unwrap().spec;
     let groups = regrow_spec::load(&[SourceFile { name: String::new(), text }]).unwrap().groups;
     let pinned = groups.iter().filter(|(_, group)| !group.placement.nodes.is_empty()).map(|(name, _)| name.as_str());
@@ -278,7 +306,7 @@ fn a_copy_gets_no_value_of_its_app() {
         let text = format!("services: {{web: {{image: a, {service}}}}}");
         let env_files = Vec::from_iter(env_file.map(str::to_owned));
         let read = |path: &str| (input("").read)(path.trim_start_matches("./"));
-        let app = App { domains: &[], copy: Some("staging"), sets_secrets: true, may_spread: false };
+        let app = App { copy: Some("staging"), sets_secrets: true, may_spread: false, ..App::default() };
         match (translate_app(&Input { env_files: &env_files, read: &read, ..input(&text) }, &app), expected) {
             (Ok(copy), Ok(values)) => {
                 assert_eq!(Vec::from_iter(copy.secrets.into_values()).join(" "), values, "{service}")
@@ -293,7 +321,7 @@ fn a_copy_gets_no_value_of_its_app() {
 fn a_copy_gets_nothing_from_a_sourced_env_file() {
     let environment = &[("PASSWORD".to_owned(), "hunter2".to_owned())].into();
     let text = "services: {web: {image: a, environment: {URL: 'pg://${PASSWORD}'}}}";
-    let app = App { domains: &[], copy: Some("staging"), sets_secrets: true, may_spread: false };
+    let app = App { copy: Some("staging"), sets_secrets: true, may_spread: false, ..App::default() };
     let error =
         translate_app(&Input { environment, env_files: &["qa.env".to_owned()], ..input(text) }, &app).unwrap_err();
     assert!(error.to_string().contains("the app's PASSWORD from your shell"), "{error}");
@@ -305,7 +333,7 @@ fn the_database_of_an_app_gets_time_and_notes_on_its_volumes() {
 volumes: {renamed: {}, outside: {external: true}, named: {name: pg}}
 services:
   db: {image: a, volumes: ['renamed:/a', 'outside:/b', 'named:/c'], healthcheck: {test: ready}, stop_grace_period: 10s}";
-    let app = App { domains: &[], copy: None, sets_secrets: true, may_spread: false };
+    let app = App { copy: None, sets_secrets: true, may_spread: false, ..App::default() };
     let Translation { spec, notes, .. } =
         translate_app(&Input { project_name: Some("shop"), ..input(text) }, &app).unwrap();
     let mut places = Vec::from_iter(notes.into_iter().flat_map(|note| note.places));
