@@ -4,7 +4,10 @@ use super::file_store::FileStore;
 use crate::client::blobs::Blobs;
 use crate::client::edit_watcher::EditWatcher;
 use crate::client::folder_list::FolderList;
+use crate::client::layers::LayerStore;
 use crate::decide::SpecCache;
+use crate::tasks::server_build::queue::BuildQueue;
+use crate::tasks::server_build::workspace::BuildFolder;
 use regrow_agent::Agent;
 use regrow_api::AgentError;
 use regrow_control::features::app::Request;
@@ -29,6 +32,10 @@ pub struct Context {
     pub(super) uploads: PathBuf,
     pub(super) edit_watcher: EditWatcher,
     pub(super) specs: SpecCache,
+    pub(super) layers: LayerStore,
+    pub(super) builds: BuildQueue,
+    /// The folder with the [`BuildFolder`] of each app.
+    pub(super) build_folders: PathBuf,
 }
 
 /// A secret of an app's settings cannot be read. The message names its key.
@@ -58,12 +65,16 @@ pub struct Task {
 impl Context {
     /// The context of an agent.
     pub fn new(agent: &Agent) -> Arc<Context> {
+        let data = std::path::absolute(&agent.data).unwrap_or_else(|_| agent.data.clone());
         Arc::new(Context {
             agent: agent.clone(),
             mirrors: agent.data.join("git"),
             uploads: agent.data.join("uploads"),
             edit_watcher: EditWatcher::default(),
             specs: SpecCache::default(),
+            layers: LayerStore(data.join("layers")),
+            builds: BuildQueue::default(),
+            build_folders: data.join("app-builds"),
         })
     }
 
@@ -74,6 +85,10 @@ impl Context {
 
     pub(super) fn folder_list(&self) -> FolderList {
         FolderList(self.agent.data.join("deploy-folders"))
+    }
+
+    pub(super) fn build_folder(&self, app: &Name) -> BuildFolder {
+        BuildFolder(self.build_folders.join(app.as_str()))
     }
 
     /// The uploaded files of an app.

@@ -54,8 +54,10 @@ pub trait GitSource: Send + Sync {
 pub fn start(context: Arc<Context>, git: Arc<dyn GitSource>) -> Feature {
     let backend = api::http::Backend { deploys: context.clone(), git: git.clone(), agent: context.agent.clone() };
     context.all_blobs().for_each(|blobs| blobs.remove_incoming());
+    context.layers.remove_incoming();
     let apis = [api::apps::api, api::apps::api_for_workers, api::http::api];
-    let apis = apis.iter().filter(|_| !context.agent.is_worker()).map(|api| api(backend.clone())).collect();
+    let apis = apis.iter().filter(|_| !context.agent.is_worker()).map(|api| api(backend.clone()));
+    let apis = apis.chain([api::node_builds::api(backend.clone())]).collect();
     Feature {
         flush: Some(Box::pin(tasks::cleanup::unmount_sandboxes(context.clone()))),
         findings: source(context.agent.clone(), doctor::findings),

@@ -5,6 +5,7 @@ use crate::client::blobs::{Blobs, Presence};
 use crate::client::pipe::{self, blocking};
 use crate::context::Context;
 use regrow_agent::other_agents;
+use regrow_client::connection::Client;
 use regrow_model::app::Tree;
 use regrow_model::{Digest, Name};
 use std::collections::BTreeSet;
@@ -71,11 +72,21 @@ impl Context {
         let client = self.agent.others.client(&url.map_err(io::Error::other)?).map_err(io::Error::other)?;
         let path =
             if self.agent.is_worker() { format!("/api/uplink/files/{app}") } else { format!("/api/apps/{app}/files") };
-        let blobs = self.blobs(app);
-        let response = tokio::time::timeout(ANSWER_MAX, client.download(&path, serde_json::json!(wanted))).await?;
-        let archive = pipe::reader(response.map_err(|failure| io::Error::other(other_agents::refused(failure)))?);
-        blocking(move || blobs.receive(archive)).await
+        download_from(&client, &path, wanted, self.blobs(app)).await
     }
+}
+
+/// Returns the number of files that came. An agent of release 0.2.0 ignores the query.
+pub(crate) async fn download_from(
+    client: &Client,
+    path: &str,
+    wanted: &BTreeSet<Digest>,
+    blobs: Blobs,
+) -> io::Result<usize> {
+    let path = format!("{path}?compression=zstd");
+    let response = tokio::time::timeout(ANSWER_MAX, client.download(&path, serde_json::json!(wanted))).await?;
+    let archive = pipe::reader(response.map_err(|failure| io::Error::other(other_agents::refused(failure)))?);
+    blocking(move || blobs.receive(archive)).await
 }
 
 async fn presence(blobs: &Blobs, id: Digest) -> io::Result<Presence> {

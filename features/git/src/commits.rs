@@ -4,7 +4,9 @@ use crate::Repositories;
 use crate::client::{GitError, Mirror};
 use regrow_app::api::apps::running;
 use regrow_app::decide::Build;
+use regrow_app::decide::default_spec::Settings;
 use regrow_app::tasks::builder::{self, BuildError, CommitReader};
+use regrow_app::tasks::server_build;
 use regrow_control::features::app::{Deploy, ReleaseInputs};
 use regrow_model::app::{CommitFile, CommitFiles, CommitId, CommitInfo};
 use std::path::Path;
@@ -54,9 +56,12 @@ impl Repositories {
         let this_node = self.apps.agent.node.clone();
         let app = self.apps.agent.report(move |snapshot| running(&snapshot.view, &name, this_node)).await?;
         let folder = if deploy.wanted.preview_of.is_some() { &self.preview_builds } else { &self.builds };
-        let tree =
-            folder.build((&mirror, commit), deploy, app.settings.node.as_ref(), inputs.settings.edition, blobs).await;
+        // Sizes and domains come from the commit and from the cluster's spec.
+        let Settings { node, is_released, data, has_database_url, .. } = app.settings;
+        let settings = Settings { node, is_released, data, has_database_url, ..Settings::default() };
+        let tree = folder.build((&mirror, commit), deploy, &settings, &inputs, blobs).await;
         let tree = tree.inspect_err(|error| repair(&mirror, deploy, error))?;
+        let tree = server_build::of_commit(&self.apps, &inputs, tree).await?;
         let build = builder::read_tree(&self.apps, inputs, tree).await?;
         builder::keep(&self.apps, deploy, build).await
     }

@@ -1,9 +1,13 @@
 //! The routes below `/api/apps`, by which a folder is deployed.
 
+use super::builds::BuilderFacts;
 use super::http::Backend;
-use super::{AppDetails, Origin, commands, permissions, releases};
+use super::{AppDetails, Origin, app_builds, commands, permissions, releases};
 use crate::client::blobs::BATCH_MAX;
+use crate::client::compression::Compression;
 use crate::client::pipe::{self, blocking};
+use crate::decide::default_spec::DATABASE_URL;
+use crate::tasks::server_build::docker;
 use axum::body::{Body, Bytes};
 use axum::extract::{Path, Query, State};
 use axum::response::IntoResponse;
@@ -37,11 +41,18 @@ struct RemoveQuery {
     force: bool,
 }
 
+#[derive(Deserialize)]
+pub(super) struct SendQuery {
+    #[serde(default)]
+    compression: Compression,
+}
+
 pub(crate) fn api(backend: Backend) -> Api {
     Api::new("/api/apps", PERMISSIONS)
         .route("/api/apps/{name}", get(show))
         .route("/api/apps/{name}/missing", post(missing))
         .route("/api/apps/{name}/files", put(receive).post(send))
+        .route("/api/apps/{name}/build", post(app_builds::build))
         .route("/api/apps/{name}/plan", post(releases::plan))
         .route("/api/apps/{name}/releases", post(releases::release))
         .route("/api/apps/{name}/changes", post(releases::amend))
@@ -69,12 +80,18 @@ async fn show(
     let app = name(&app)?;
     let node = backend.agent.node.clone();
     let asked = app.clone();
-    let details = backend.agent.report(move |snapshot| running(&snapshot.view, &asked, node)).await?;
+    let read = backend.agent.report(move |snapshot| {
+        let has_container_nodes = snapshot.view.images.values().any(|images| images.no_docker.is_none());
+        (running(&snapshot.view, &asked, node), has_container_nodes)
+    });
+    let (mut details, has_container_nodes) = read.await?;
+    let may_build_images = app_builds::may_build_images(caller.caller(), details.id.as_ref().unwrap_or(&app));
+    details.builder = Some(BuilderFacts { has_docker: docker::is_installed(), has_container_nodes, may_build_images });
     permissions::may_view(&caller, details.id.as_ref().unwrap_or(&app), &permissions::APPLY)?;
     Ok(Json(details))
 }
 
-async fn missing(
+pub(super) async fn missing(
     backend: State<Backend>,
     Path(app): Path<String>,
     body: Bytes,
@@ -84,7 +101,7 @@ async fn missing(
     blocking(move || blobs.missing(tree)).await.map(Json).map_err(|error| backend.not_stored(&error))
 }
 
-async fn receive(backend: State<Backend>, Path(app): Path<String>, body: Body) -> Result<(), Refusal> {
+pub(super) async fn receive(backend: State<Backend>, Path(app): Path<String>, body: Body) -> Result<(), Refusal> {
     let blobs = backend.deploys.blobs(&name(&app)?);
     let mut archive = pipe::reader(body.into_data_stream().map_err(io::Error::other));
     // A client that is still sending would get a reset instead of the reason.
@@ -93,17 +110,23 @@ async fn receive(backend: State<Backend>, Path(app): Path<String>, body: Body) -
     received.await.map(drop).map_err(|error| backend.not_stored(&error))
 }
 
-async fn send(backend: State<Backend>, Path(app): Path<String>, body: Bytes) -> Result<Body, Refusal> {
+pub(super) async fn send(
+    backend: State<Backend>,
+    Path(app): Path<String>,
+    query: Query<SendQuery>,
+    body: Bytes,
+) -> Result<Body, Refusal> {
     let (blobs, wanted): (_, BTreeSet<Digest>) = (backend.deploys.blobs(&name(&app)?), read(body)?);
     if wanted.len() > BATCH_MAX {
         return Err(usage(format!("ask for at most {BATCH_MAX} files at a time")));
     }
-    Ok(Body::from_stream(pipe::stream(move |archive| blobs.send(&wanted, archive))))
+    Ok(Body::from_stream(pipe::stream(move |to| query.compression.write(to, |archive| blobs.send(&wanted, archive)))))
 }
 
 async fn send_to_worker(
     backend: State<Backend>,
     path: Path<String>,
+    query: Query<SendQuery>,
     caller: Extension<RequestContext>,
     body: Body,
 ) -> Result<Body, Refusal> {
@@ -120,8 +143,13 @@ async fn send_to_worker(
             caller.may_object(Access::Read, Kind::Deploy, &path)?;
         }
     }
-    send(backend, path, axum::body::to_bytes(body, BODY_BYTES_MAX).await.map_err(|error| usage(error.to_string()))?)
-        .await
+    send(
+        backend,
+        path,
+        query,
+        axum::body::to_bytes(body, BODY_BYTES_MAX).await.map_err(|error| usage(error.to_string()))?,
+    )
+    .await
 }
 
 async fn remove(
@@ -185,6 +213,13 @@ pub fn running(view: &View, app: &Name, this_node: Name) -> AppDetails {
     if let Some(deploy) = deploy {
         found.edition = Some(deploy.settings().edition);
         found.variables = deploy.current_variables().into_keys().collect();
+        found.settings.is_released = deploy.state.current.is_some();
+        found.build = deploy.settings().build;
+        let shared = deploy.wanted.shared("");
+        let data = groups.iter().flat_map(|(_, group)| &group.spec.data);
+        found.settings.data = data.filter_map(|path| path.strip_prefix(&shared)).map(str::to_owned).collect();
+        found.settings.has_database_url =
+            found.variables.contains(DATABASE_URL) || deploy.wanted.spec.environment.contains_key(DATABASE_URL);
         found.health = deploy.health(now());
         found.groups_down = deploy.groups_down(now());
         found.postponed = deploy.postponed_updates().collect();

@@ -10,6 +10,7 @@
 //! | `POST /api/apps/{name}/missing` with the id of a tree | the digests to send next |
 //! | `PUT /api/apps/{name}/files` with a tar archive | 200 |
 //! | `POST /api/apps/{name}/files` with digests | a tar archive |
+//! | `POST /api/apps/{name}/build` with a release and what to build | its output and its result, as in [`builds`] |
 //! | `POST /api/apps/{name}/plan`, `/releases` with [`NewRelease`] | [`Diff`], [`Queued`] |
 //! | `POST /api/apps/{name}/changes` with [`NewChange`] | [`Amended`] |
 //! | `POST /api/apps/{name}/variables` | the value of each variable |
@@ -17,9 +18,12 @@
 //! | `POST /api/apps/{name}/visit` | a [`SiteResponse`] for each site |
 //! | `POST /api/apps/{name}/remove`, with `?force=true` even if others call it | as for `/api/apply` |
 
+pub(crate) mod app_builds;
 pub mod apps;
+pub mod builds;
 mod commands;
 pub mod http;
+pub(crate) mod node_builds;
 mod permissions;
 mod releases;
 mod values;
@@ -105,6 +109,12 @@ pub struct AppDetails {
     /// A line for each database that keeps its earlier version until an absent replica is back.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub postponed: Vec<String>,
+    /// `None`: the agent is older than 0.3.0. It builds nothing, and takes no compressed upload.
+    #[serde(default)]
+    pub builder: Option<builds::BuilderFacts>,
+    /// The versions of its runtime, if the nodes have built its current release.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub build: Option<regrow_model::app::BuildRecord>,
 }
 
 /// The source of an app from a folder; empty for a new app.
@@ -123,7 +133,7 @@ pub struct Origin {
 }
 
 /// An upload that is to be deployed. It can have secrets, so it has no `Debug`.
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NewRelease {
     /// Its files.
@@ -150,6 +160,9 @@ pub struct NewRelease {
     /// The project that it comes from.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub project: Option<Project>,
+    /// The tags of all images are looked up again.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub pull: bool,
 }
 
 /// An upload that waits for its rollout.

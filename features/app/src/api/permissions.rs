@@ -17,7 +17,8 @@ pub(super) fn of_apps(request: RequestLine<'_>) -> Asked<'_> {
         None => Asked::viewer_or(&APPLY),
         Some((
             app,
-            "missing" | "files" | "plan" | "releases" | "changes" | "variables" | "scale" | "restart" | "visit",
+            "missing" | "files" | "build" | "plan" | "releases" | "changes" | "variables" | "scale" | "restart"
+            | "visit",
         )) => Asked::App { access: Access::Write, name: Some(app), otherwise: &APPLY },
         Some(_) => APPLY,
     }

@@ -16,7 +16,9 @@ use regrow_api::access::RequestContext;
 use regrow_api::mount::{name, read, usage};
 use regrow_api::wire::Refusal;
 use regrow_control::apply::Difference;
-use regrow_control::features::app::{Deploy, DeployError, Operation, ReleaseError, Upload, groups_without, variables};
+use regrow_control::features::app::{
+    Deploy, DeployError, Operation, ReleaseError, ReleaseInputs, Upload, groups_without, variables,
+};
 use regrow_control::reconcile::{Answer, Command};
 use regrow_model::app::{CommitId, CommitInfo, Release, SettingsChange};
 use regrow_model::{CauseId, Name};
@@ -47,11 +49,11 @@ enum PlanError {
 }
 
 /// One request about an upload.
-struct UploadRequest<'a> {
-    backend: &'a Backend,
-    deployer: Deployer,
-    app: &'a Name,
-    release: &'a NewRelease,
+pub(super) struct UploadRequest<'a> {
+    pub(super) backend: &'a Backend,
+    pub(super) deployer: Deployer,
+    pub(super) app: &'a Name,
+    pub(super) release: &'a NewRelease,
 }
 
 pub(super) async fn plan(
@@ -146,11 +148,15 @@ pub(super) async fn amend(
 
 impl<'a> UploadRequest<'a> {
     /// The upload's change of the app's settings, and the values that it needs.
-    async fn change(&mut self) -> Result<(SettingsChange, NewValues<'a>), Refusal> {
+    pub(super) async fn change(&mut self) -> Result<(SettingsChange, NewValues<'a>), Refusal> {
         let known = self
             .inspect(Vec::new(), |deploy| Ok((deploy.inputs(None)?, deploy.current_variables(), secrets_of(deploy))));
         let (inputs, variables, in_use) = known.await?;
-        let mut change = SettingsChange { edition: self.release.edition, ..SettingsChange::default() };
+        let mut change = SettingsChange {
+            edition: self.release.edition,
+            pulls_images: self.release.pull,
+            ..SettingsChange::default()
+        };
         match &self.release.settings.environment {
             // The `--env-file` of a client from before editions.
             Some(of_file) if inputs.settings.rules.release_variables && change.edition.is_none() => {
@@ -176,12 +182,8 @@ impl<'a> UploadRequest<'a> {
         Ok((change, values))
     }
 
-    /// The inner error is the reason for which the release would be refused.
-    async fn plan(
-        &self,
-        change: SettingsChange,
-        values: &NewValues<'_>,
-    ) -> Result<Result<ReleasePlan, builder::BuildError>, Refusal> {
+    /// The inputs of the release, if the caller may use their secrets.
+    pub(super) async fn inputs(&self, change: SettingsChange) -> Result<ReleaseInputs, Refusal> {
         let known = self.inspect(Vec::new(), move |deploy| Ok((deploy.inputs(Some(&change))?, deploy.secrets())));
         let (inputs, in_use) = known.await?;
         if self.deployer.is_limited() {
@@ -190,6 +192,16 @@ impl<'a> UploadRequest<'a> {
         }
         self.deployer.may_use(&Vec::from_iter(inputs.wanted.spec.environment_secrets()))?;
         self.deployer.may_use(inputs.settings.stored_secrets())?;
+        Ok(inputs)
+    }
+
+    /// The inner error is the reason for which the release would be refused.
+    async fn plan(
+        &self,
+        change: SettingsChange,
+        values: &NewValues<'_>,
+    ) -> Result<Result<ReleasePlan, builder::BuildError>, Refusal> {
+        let inputs = self.inputs(change).await?;
         let build = match builder::read_upload(&self.backend.deploys, inputs, self.release.tree).await {
             Ok(build) => build,
             Err(why) => return Ok(Err(why)),

@@ -28,6 +28,10 @@ impl<'a> NewValues<'a> {
         NewValues { agent, app, plain: BTreeMap::new() }
     }
 
+    pub(super) fn plain(&self) -> &BTreeMap<Name, Secret> {
+        &self.plain
+    }
+
     /// A common word stays text: as a secret, it would be masked in every line of the app's log.
     pub(super) async fn variable(
         &mut self,

@@ -1,6 +1,6 @@
 //! Finds the app that a command is for. It never guesses: a folder's name alone can be that of another project's app.
 
-use super::deploy::app_folder::{FolderApp, app_here};
+use super::deploy::app_file::{FolderApp, app_here};
 use super::deploy::project;
 use clap::Args;
 use regrow_client::connection::Client;
@@ -43,8 +43,8 @@ impl AppChoice {
 
     /// The same for a command that has nothing else to work on, so that an error in an app's folder is shown.
     pub async fn find_if_here(&self, target: &Target) -> Result<Option<DeployDetails>, Failure> {
-        if self.app.is_none() && matches!(app_here(), Ok(None)) {
-            return Ok(None);
+        if self.app.is_none() && matches!(app_here(), Ok(None | Some(FolderApp { is_guess: true, .. }))) {
+            return self.find_if_any(target).await;
         }
         self.find(&target.client()?).await.map(Some)
     }
@@ -67,7 +67,7 @@ pub(super) async fn named(client: &Client, name: &Name) -> Result<DeployDetails,
     })
 }
 
-async fn of_folder(client: &Client, FolderApp { name, named_after }: FolderApp) -> Result<DeployDetails, Failure> {
+async fn of_folder(client: &Client, FolderApp { name, named_after, .. }: FolderApp) -> Result<DeployDetails, Failure> {
     let Some(folder) = named_after else { return named(client, &name).await };
     let here = project::locate(&folder).fingerprint();
     let all: Vec<DeployDetails> = client.get("/api/deploys").await?;

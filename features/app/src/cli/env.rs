@@ -59,6 +59,9 @@ enum Verb {
     },
 }
 
+/// The beginnings of the variables that bundlers read.
+const BUILT_IN_PREFIXES: [&str; 5] = ["VITE_", "NEXT_PUBLIC_", "REACT_APP_", "VUE_APP_", "GATSBY_"];
+
 impl Env {
     pub(super) async fn run(self, client: &Client) -> Result<(), Failure> {
         let app = self.app.find(client).await?;
@@ -76,6 +79,13 @@ impl Env {
                 }
             }
         };
+        if let Some(name) =
+            change.variables.keys().find(|name| BUILT_IN_PREFIXES.iter().any(|prefix| name.starts_with(prefix)))
+        {
+            say(format!(
+                "warning: a build writes {name} into the app's pages, so they change only with the next deploy"
+            ));
+        }
         follow::change(client, &app, change, self.json).await
     }
 }

@@ -32,6 +32,8 @@ pub enum FileError {
     NoIdentity(String),
     #[error("cannot decrypt {file}: {output}; if it is for another stage, name this one's files in `decrypt`")]
     Decrypt { file: String, output: String },
+    #[error("the release was built before the cluster had a node with the architecture {0}; deploy again")]
+    OtherArchitecture(String),
     #[error("cannot read the images of the release: {0}")]
     Images(io::Error),
     #[error(transparent)]

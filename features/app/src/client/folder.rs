@@ -15,7 +15,7 @@ use super::{FileError, cannot};
 use regrow_model::app::{Tree, TreeEntry};
 use regrow_model::{Digest, desired};
 use regrow_node::release::{DECRYPTED_MODE, Stamp, Stamps};
-use regrow_node::sandbox::{Layer, LinkPolicy};
+use regrow_node::sandbox::{BuiltLayers, Layer, LinkPolicy};
 use regrow_node::{durable, owner};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, DirBuilder, File, Permissions};
@@ -197,6 +197,7 @@ impl DeployFolder<'_> {
                 );
             }
         }
+        BuiltLayers::of(&self.tree(id)).remove()?;
         fs::remove_file(self.stamps_file(id))
     }
 
@@ -243,6 +244,22 @@ pub fn by_last_use(folder: impl AsRef<Path>) -> Vec<(SystemTime, Digest)> {
     let mut all: Vec<_> = entries(&folder.as_ref().join("releases")).filter_map(tree).collect();
     all.sort_by(|one, other| other.cmp(one));
     all
+}
+
+/// Creates a temporary folder with the files of a tree, apart from the encrypted ones.
+pub(crate) fn write_tree(tree: &Tree, folder: &Path, fill: Fill<'_>) -> io::Result<()> {
+    if let Some(path) = tree.unsafe_path() {
+        return Err(io::Error::other(FileError::UnsafePath(path.clone())));
+    }
+    create_folders(folder)?;
+    let plain = tree.entries.iter().filter(|(_, entry)| !matches!(entry, TreeEntry::Encrypted { .. }));
+    for (path, entry) in plain.clone() {
+        let target = folder.join(path);
+        target.parent().map(create_folders).transpose()?;
+        super::blobs::check_room(folder, 0)?;
+        write(&target, entry, fill)?;
+    }
+    tree.owner.map_or(Ok(()), |owner| give_to(owner, folder, plain))
 }
 
 /// A tree that is checked out already.

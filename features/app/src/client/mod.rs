@@ -2,12 +2,15 @@
 
 pub mod blobs;
 pub(crate) mod carry_over;
+pub(crate) mod compression;
 mod decrypt;
 pub(crate) mod edit_watcher;
 mod error;
 pub mod folder;
 pub(crate) mod folder_list;
 pub(crate) mod image_archive;
+mod layer_archive;
+pub(crate) mod layers;
 pub mod pipe;
 pub(crate) mod scan;
 pub(crate) mod sites;

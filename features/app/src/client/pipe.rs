@@ -11,7 +11,7 @@ use tokio::sync::mpsc;
 const CHUNK_BYTES: usize = 256 << 10;
 const CHUNKS_QUEUED: usize = 4;
 /// A transfer fails if no data moves for this long.
-const SILENCE_MAX: Duration = Duration::from_secs(60);
+pub(crate) const SILENCE_MAX: Duration = Duration::from_secs(60);
 
 /// Runs blocking work on a thread of its own.
 pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> io::Result<T> + Send + 'static) -> io::Result<T> {

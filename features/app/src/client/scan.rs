@@ -3,6 +3,7 @@
 use super::DeployFolder;
 use super::edit_watcher::{EditWatcher, Watch};
 use regrow_model::Digest;
+use regrow_node::sandbox::BuiltLayers;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
@@ -29,7 +30,8 @@ impl TreeScan {
         last: Option<TreeScan>,
         watcher: &EditWatcher,
     ) -> Option<TreeScan> {
-        if !folder.mark_used(id) {
+        let has_layers = BuiltLayers::of(&folder.tree(id)).targets().iter().flatten().all(|layer| layer.exists());
+        if !folder.mark_used(id) || !has_layers {
             return None;
         }
         if let Some(last) = last.filter(TreeScan::still_holds) {

@@ -7,6 +7,9 @@ use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
+/// `/app` in a sandbox, as the node sees it.
+const BUILT_RELEASE: &str = "/sandbox/app";
+
 /// The working directories of the processes that run in a release, and the folders above those.
 pub(crate) struct WorkingFolders(BTreeSet<(u64, u64)>);
 
@@ -17,7 +20,8 @@ impl WorkingFolders {
         for process in entries(Path::new("/proc")) {
             let mut folder = process.join("cwd");
             // Other folders are not opened, because one on a network file system could hang.
-            let is_in_release = fs::read_link(&folder).is_ok_and(|path| path.iter().any(|part| part == "releases"));
+            let is_in_release = fs::read_link(&folder)
+                .is_ok_and(|path| path.starts_with(BUILT_RELEASE) || path.iter().any(|part| part == "releases"));
             while is_in_release && inode(&folder).is_some_and(|found| all.insert(found)) {
                 folder.push("..");
             }

@@ -7,6 +7,9 @@ use serde_json::json;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+/// An app with this variable is taken to use a database server, also if its code names an SQLite file.
+pub(crate) const DATABASE_URL: &str = "DATABASE_URL";
+
 /// One of them survives the loss of a node.
 const WEB_SIZE: u32 = 2;
 /// The port of an image that exposes none. It is also in the variable `PORT`.
@@ -34,6 +37,15 @@ pub struct Settings {
     /// The `--env-file` with which its Compose file was last deployed.
     #[serde(default)]
     pub env_file: Option<String>,
+    /// It has a release.
+    #[serde(default)]
+    pub is_released: bool,
+    /// The `data` of its processes, as paths in its folder.
+    #[serde(default)]
+    pub data: Vec<String>,
+    /// It has the variable `DATABASE_URL`.
+    #[serde(default)]
+    pub has_database_url: bool,
 }
 
 /// Why a Procfile gives no spec.
@@ -44,6 +56,10 @@ pub enum ProcfileError {
     NoService,
     #[error("--domain needs a line `web: COMMAND` in the Procfile")]
     NoWeb,
+    #[error(
+        "the app keeps {0} on one node, and its Procfile has several processes\n  remove the new ones, run `regrow deploy --print >regrow.yaml`, and add them there with the same `data` and one node in `placement`"
+    )]
+    SharedData(String),
 }
 
 /// Writes the spec of one app.
@@ -57,38 +73,50 @@ pub struct DefaultSpec<'a> {
 }
 
 impl DefaultSpec<'_> {
-    /// `processes`: each type with its line for the shell.
-    pub fn of_procfile(&self, processes: &[(String, String)]) -> Result<String, ProcfileError> {
+    /// `processes`: each type with its line for the shell. `data`: the paths that its only instance keeps.
+    pub fn of_procfile(&self, processes: &[(String, String)], data: &[String]) -> Result<String, ProcfileError> {
         let command = |line: &str| format!("[sh, -c, {}]", json!(line.replace('$', "$$")));
         let find = |wanted: &str| processes.iter().find(|(kind, _)| kind == wanted);
         let services = processes.iter().filter(|(kind, _)| !matches!(kind.as_str(), "release" | "console"));
-        let (main, _) = find("web").or(services.clone().next()).ok_or(ProcfileError::NoService)?;
+        let (main, main_line) = find("web").or(services.clone().next()).ok_or(ProcfileError::NoService)?;
         if main != "web" && !self.domains.is_empty() {
             return Err(ProcfileError::NoWeb);
         }
+        if let Some(first) = data.first() {
+            if services.count() > 1 {
+                return Err(ProcfileError::SharedData(first.clone()));
+            }
+            // A release command could run on another node than the one with the files.
+            let migration = find("release").map(|(_, line)| format!("({line}) || exit; ")).unwrap_or_default();
+            let keys =
+                vec![format!("command: {}", command(&(migration + main_line))), format!("data: {}", json!(data))];
+            return Ok(format!("app: {}\ngroups:\n{}", self.app, self.group(main, keys, 1)));
+        }
         let release = find("release")
             .map(|(_, line)| format!("release: {{in: {}, command: {}}}\n", self.name(main), command(line)));
-        let groups: String =
-            services.map(|(kind, line)| self.group(kind, vec![format!("command: {}", command(line))])).collect();
+        let groups: String = services
+            .map(|(kind, line)| self.group(kind, vec![format!("command: {}", command(line))], WEB_SIZE))
+            .collect();
         Ok(format!("app: {}\n{}groups:\n{groups}", self.app, release.unwrap_or_default()))
     }
 
     /// `exposed`: the TCP ports of its image. `start_period`: that of its `HEALTHCHECK`, if that counts.
-    pub fn of_dockerfile(&self, exposed: &[u16], start_period: Option<Duration>) -> String {
+    pub fn of_dockerfile(&self, exposed: &[u16], start_period: Option<Duration>, has_own_init: bool) -> String {
         let port = exposed.iter().copied().filter(|port| ![22, 443].contains(port)).min().unwrap_or(PORT);
-        let keys = ["provider: docker", "image: .", "init: true", &format!("port: {port}")].map(str::to_owned);
+        let keys = ["provider: docker", "image: .", &format!("init: {}", !has_own_init), &format!("port: {port}")]
+            .map(str::to_owned);
         let mut keys = Vec::from(keys);
         if let Some(period) = start_period {
             let seconds = (period + Update::default().health_within.0).as_secs();
             keys.extend([format!("grace: {seconds}s"), format!("update: {{health_within: {seconds}s}}")]);
         }
-        format!("app: {}\ngroups:\n{}", self.app, self.group("web", keys))
+        format!("app: {}\ngroups:\n{}", self.app, self.group("web", keys, WEB_SIZE))
     }
 
-    fn group(&self, kind: &str, mut keys: Vec<String>) -> String {
+    fn group(&self, kind: &str, mut keys: Vec<String>, web_size: u32) -> String {
         let name = self.name(kind);
         let is_web = kind == "web";
-        keys.extend(self.current.sizes.get(&name).or(is_web.then_some(&WEB_SIZE)).map(|size| format!("size: {size}")));
+        keys.extend(self.current.sizes.get(&name).or(is_web.then_some(&web_size)).map(|size| format!("size: {size}")));
         if is_web {
             keys.push("check: {tcp: true}".to_owned());
             let given = Some(self.domains).filter(|given| !given.is_empty());

@@ -25,6 +25,10 @@ pub enum SourceError {
     #[error("{object}: {error}")]
     OfObject { object: Ref, error: Box<SourceError> },
 
+    #[error(
+        "group/{0} has no sandbox, and only a sandbox gets the runtime of a build on the nodes; add `sandbox: true` or `--edition 2`, or build with `--build local`"
+    )]
+    BuiltWithoutSandbox(Name),
     #[error("the commit has no file {0}")]
     NoFile(String),
     #[error("{file}: {error}")]

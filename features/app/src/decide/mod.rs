@@ -20,6 +20,7 @@ pub(crate) mod retention;
 #[cfg(test)]
 mod rollout_tests;
 mod sandbox;
+pub(crate) mod server_build;
 #[cfg(test)]
 mod settings_tests;
 mod shared;
@@ -36,7 +37,7 @@ pub use spec_cache::SpecCache;
 use regrow_control::apply::Resolved;
 use regrow_control::features::app::ReleaseInputs;
 use regrow_model::app::{AppSettings, CommitFile, CommitFiles, Privileges, Tree};
-use regrow_model::{Digest, Ref};
+use regrow_model::{Digest, Name, Ref};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
@@ -54,6 +55,8 @@ pub struct Build {
     pub tree: Tree,
     /// Trees of the current release that no node has. Their objects move to the new tree, even if they are unchanged.
     pub lost_trees: BTreeSet<Digest>,
+    /// The groups whose images are looked up again.
+    pub pulled_groups: BTreeSet<Name>,
     /// For each object that needs a folder, the digest of each path that it watches.
     watched: BTreeMap<Ref, BTreeMap<String, Digest>>,
     tree_id: Digest,
@@ -87,6 +90,8 @@ impl Build {
         let wanted = &inputs.wanted;
         built::connect(wanted.is_built(), &mut resolved, &tree, read)?;
         sandbox::resolve(&inputs, &mut resolved.spec, &mut tree)?;
+        inputs.settings.build = built::record(&resolved.spec, &tree, read)?;
+        let pulled_groups = built::take_pulled(&mut resolved.spec);
         shared::link(wanted, &mut resolved.spec, &mut tree)?;
         let definitions = resolved.definitions();
         files::check_secrets(&wanted.spec, &definitions, &tree)?;
@@ -99,7 +104,16 @@ impl Build {
         let tree_id = if wanted.is_built() { manifest::Manifest::of(&tree).id } else { Digest::of_json(&tree) };
         resolved.root = wanted.tree_folder(tree_id);
         let ReleaseInputs { settings, preview_privileges, .. } = inputs;
-        Ok(Build { resolved, settings, tree, lost_trees: BTreeSet::new(), watched, tree_id, preview_privileges })
+        Ok(Build {
+            resolved,
+            settings,
+            tree,
+            lost_trees: BTreeSet::new(),
+            pulled_groups,
+            watched,
+            tree_id,
+            preview_privileges,
+        })
     }
 
     /// The id of [`Build::tree`].

@@ -83,7 +83,8 @@ impl Build {
                 Some(Definition::Group { spec: old, pinned, .. }) if old.image == spec.image => pinned.as_ref(),
                 _ => spec.image.as_ref().and_then(|image| apply::pinned(deploy.view, &object.name, image)),
             };
-            *pinned = known.cloned().or(pinned.take());
+            let newest = pinned.take_if(|_| self.pulled_groups.contains(&object.name));
+            *pinned = newest.or(known.cloned()).or(pinned.take());
         }
         let Some(watched) = self.watched.get(object) else {
             return ReleaseObject { definition: definition.moved_to(deploy.wanted.folder.clone()), files: None };

@@ -105,13 +105,15 @@ fn add_variables(deploy: &spec::Deploy, spec: &mut Spec) {
 
 /// The settings of the whole cluster stay out of git, so that no commit can disable logins, alerts or its own rollback.
 fn check_sections(cluster: Option<&Name>, source: Source, spec: &Spec) -> Result<(), SourceError> {
-    const DEPLOYED: [&str; 16] = [
+    const DEPLOYED: [&str; 18] = [
         "app",
         "edition",
         "external",
         "sandbox",
         "firewall",
         "build",
+        "builder",
+        "packages",
         "services",
         "groups",
         "machine_groups",

@@ -142,6 +142,6 @@ fn named<'a>(
 }
 
 /// `conf` for `conf/web-${SLOT}.ini`.
-fn before_variable(path: &str) -> &str {
+pub(super) fn before_variable(path: &str) -> &str {
     path.split_once("${").map_or(path, |(fixed, _)| fixed.rsplit_once('/').map_or("", |(folder, _)| folder))
 }

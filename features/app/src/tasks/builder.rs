@@ -1,11 +1,11 @@
 //! Turns the next queued commit into a release, and keeps the files in the store that releases need.
 
 use super::checkout;
+use super::server_build::ServerBuildError;
 use crate::client::FileError;
 use crate::client::pipe::blocking;
 use crate::client::sites;
 use crate::context::{Context, Task};
-use crate::decide::manifest::Manifest;
 use crate::decide::{Build, SourceError, decode};
 use regrow_api::AgentError;
 use regrow_control::features::app::{Deploy, Reason, ReleaseError, ReleaseInputs, Request, next_to_build};
@@ -33,6 +33,8 @@ pub enum BuildError {
     Agent(#[from] AgentError),
     #[error(transparent)]
     Ended(#[from] tokio::task::JoinError),
+    #[error("{error}\n{output}")]
+    OnServer { error: Box<ServerBuildError>, output: String },
     #[error("{error}")]
     Git { error: Box<dyn std::error::Error + Send + Sync>, is_retryable: bool },
 }
@@ -58,6 +60,7 @@ impl BuildError {
             BuildError::Source(_)
             | BuildError::Release(_)
             | BuildError::OnNode { .. }
+            | BuildError::OnServer { .. }
             | BuildError::NoImage { .. }
             | BuildError::Ended(_) => false,
         }
@@ -166,6 +169,10 @@ async fn publish(
     }
     let name = deploy.name.clone();
     let no_image = |error| BuildError::NoImage { app: name.clone(), error };
+    if commit.change.as_ref().is_some_and(|change| change.pulls_images) {
+        build.pulled_groups = build.resolved.spec.groups.keys().cloned().collect();
+    }
+    context.agent.docker().pin_newest(&mut build.resolved, &build.pulled_groups).await.map_err(no_image)?;
     context.agent.docker().pin(&mut build.resolved).await.map_err(no_image)?;
     let release = context.agent.report(move |snapshot| build.release(Deploy::of(&snapshot.view, &name)?));
     Ok(release.await??)
@@ -189,10 +196,7 @@ async fn lost_trees(context: &Context, deploy: Deploy<'_>) -> BTreeSet<Digest> {
 /// The tree that runs has a manifest of its own: it has links to the shared folder, and no spec.
 pub async fn keep(context: &Context, deploy: Deploy<'_>, build: Build) -> Result<Build, BuildError> {
     let blobs = context.blobs(deploy.name);
-    let stored = blocking(move || {
-        blobs.keep(build.tree_id())?;
-        Manifest::of(&build.tree).blobs.iter().try_for_each(|(blob, json)| blobs.add(*blob, json)).map(|()| build)
-    });
+    let stored = blocking(move || blobs.add_tree(&build.tree).map(|_| build));
     let stored = stored.await.map_err(|error| FileError::Keep { folder: context.uploads.clone(), error });
     stored.map_err(|error| BuildError::from(error).on_node(context))
 }

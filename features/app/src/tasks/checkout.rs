@@ -12,7 +12,7 @@ use regrow_control::features::app::{Deploy, Request};
 use regrow_model::Digest;
 use regrow_model::app::{BuiltImage, Checkout, Tree, TreeEntry};
 use regrow_model::limits::TREE_BYTES_MAX;
-use regrow_node::sandbox::Layer;
+use regrow_node::sandbox::{BuiltLayers, Layer};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 use std::path::PathBuf;
@@ -96,17 +96,25 @@ async fn install_shipped(
     deploy: Deploy<'_>,
     id: Digest,
 ) -> Result<Result<(), FileError>, FileError> {
-    let tree = context.fetch_tree(deploy.name, id).await?;
+    let mut tree = context.fetch_tree(deploy.name, id).await?;
+    let layers = context.layers.clone();
     let blobs = context.blobs(deploy.name);
     let installed = async {
         let read = |content| blobs.read(content, TREE_BYTES_MAX);
         let plain = decrypted(context, deploy, &tree, read).await?;
         in_folder(deploy, move |folder| {
             let base = folder.newest().and_then(|base| Some((base, blobs.tree(base).ok()?)));
-            folder.install(id, &tree, base, &|content, file| match plain.get(&content) {
-                Some(bytes) => file.write_all(bytes),
-                None => blobs.copy(content, file),
-            })
+            let links = BuiltLayers::of(&folder.tree(id));
+            let installed = layers.link_to(&links, &mut tree, &blobs).and_then(|()| {
+                folder.install(id, &tree, base, &|content, file| match plain.get(&content) {
+                    Some(bytes) => file.write_all(bytes),
+                    None => blobs.copy(content, file),
+                })
+            });
+            if !folder.tree(id).exists() {
+                links.remove()?;
+            }
+            installed
         })
         .await
     };

@@ -4,5 +4,6 @@ pub mod builder;
 pub(crate) mod checkout;
 pub(crate) mod cleanup;
 mod images;
+pub mod server_build;
 pub(crate) mod uploads;
 pub(crate) mod variables;

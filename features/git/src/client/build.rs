@@ -4,10 +4,11 @@ use super::{GitError, Mirror};
 use regrow_agent::OWN_PROGRAM;
 use regrow_app::client::blobs::Blobs;
 use regrow_app::client::pipe::blocking;
+use regrow_app::decide::default_spec::Settings;
 use regrow_app::decide::files::classify;
-use regrow_control::features::app::Deploy;
-use regrow_model::app::{CommitId, Edition, Tree, TreeEntry};
-use regrow_model::{Digest, Name};
+use regrow_control::features::app::{Deploy, ReleaseInputs};
+use regrow_model::Digest;
+use regrow_model::app::{CommitId, Privilege, Tree, TreeEntry};
 use regrow_node::child::{Leftovers, Running, Stream};
 use regrow_node::program;
 use std::fs::{self, DirBuilder, File};
@@ -37,13 +38,13 @@ impl BuildFolder {
         BuildFolder { path: std::path::absolute(path).unwrap_or_else(|_| path.to_owned()), turn: Mutex::default() }
     }
 
-    /// Returns the tree of the result, whose files are in `blobs`. `node`: for the containers of a Compose file.
+    /// Returns the tree of the result, whose files are in `blobs`. It can have a plan that is yet to be built.
     pub(crate) async fn build(
         &self,
         (mirror, commit): (&Mirror, &CommitId),
         deploy: Deploy<'_>,
-        node: Option<&Name>,
-        edition: Edition,
+        settings: &Settings,
+        inputs: &ReleaseInputs,
         blobs: Blobs,
     ) -> Result<Tree, GitError> {
         let _turn = self.turn.lock().await;
@@ -55,8 +56,12 @@ impl BuildFolder {
         self.clear().await.map_err(failed)?;
         let built = async {
             let committed = mirror.export(commit, &deploy.wanted.spec.spec_location().0, &archive).await?;
-            let mut command = self.command(deploy, &source, node, &blobs);
-            command.arg(format!("--edition={edition}"));
+            let mut command = self.command(deploy, &source, settings, &blobs);
+            command.arg(format!("--edition={}", inputs.settings.edition));
+            // A local build would run the branch's commands as the agent's user.
+            let is_confined =
+                inputs.preview_privileges.as_ref().is_some_and(|allowed| !allowed.contains(&Privilege::Root));
+            command.args(is_confined.then_some("--build=server"));
             blocking(move || unpack(&archive, &source)).await.map_err(failed)?;
             let id = run(&mut command, deploy.wanted.spec.timeout.0).await?;
             blocking(move || classified(&blobs, id, &committed)).await.map_err(GitError::Io)
@@ -74,7 +79,7 @@ impl BuildFolder {
         .await
     }
 
-    fn command(&self, deploy: Deploy<'_>, source: &Path, node: Option<&Name>, blobs: &Blobs) -> Command {
+    fn command(&self, deploy: Deploy<'_>, source: &Path, settings: &Settings, blobs: &Blobs) -> Command {
         let mut command = program::command(OWN_PROGRAM);
         let spec = &deploy.wanted.spec;
         command.arg0("regrow").args(["deploy", "pack", deploy.name.as_str()]);
@@ -82,7 +87,7 @@ impl BuildFolder {
         command.args(spec.spec_location().1.map(|file| format!("--file={file}")));
         command.args(deploy.wanted.stage().map(|stage| format!("--as={stage}")));
         command.args(spec.domain.iter().map(|domain| format!("--domain={domain}")));
-        command.args(node.map(|node| format!("--node={node}")));
+        command.arg(format!("--settings={}", serde_json::json!(settings)));
         command.envs(PASSED.iter().filter_map(|name| Some((name, std::env::var_os(name)?))));
         command.env("LC_ALL", "C.UTF-8").env("REGROW_CACHE", self.path.join("cache"));
         command

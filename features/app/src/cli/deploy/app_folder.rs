@@ -1,70 +1,44 @@
-//! The folder of an app: the file that describes it, its spec, and its build.
+//! The folder of an app: its spec, and the files that the spec needs.
 
+use super::app_file::{AppFile, compose_file, default_file};
+use super::app_flags::AppFlags;
 use super::compose::{self, Values};
 use super::secrets::SecretValues;
+use super::{detection, kept_files};
 use crate::decide::default_spec::{DefaultSpec, Settings};
 use crate::decide::project::default_name;
 use crate::decide::state_warnings::SpecSource;
-use clap::Args;
-use regrow_build::app::{Slug, procfile};
+use regrow_build::app::{Process, Slug, procfile};
 use regrow_client::bundle::{self, DEFAULT};
 use regrow_client::exit::{Failure, say};
-use regrow_compose::FILE_NAMES as COMPOSE_FILES;
 use regrow_control::apply::{self, ResolveErrors, Resolved, SizeLimit};
-use regrow_model::app::{Edition, Prefix, Rules};
-use regrow_model::spec::{Group, Provider, Spec};
-use regrow_model::{Domain, Name};
+use regrow_model::Name;
+use regrow_model::app::{Edition, Prefix};
+use regrow_model::spec::{BuildPlace, Group, ImageBuild, ImageSource, Provider, Spec};
 use regrow_spec::SourceFile;
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-/// The flags that say which app is built.
-#[derive(Args, Default, PartialEq)]
-pub(super) struct AppFlags {
-    /// The app's folder. Default: this one
-    #[arg(long, short = 'C', value_name = "DIR")]
-    folder: Option<PathBuf>,
-    /// The file in it that describes the app: a spec, Procfile, Dockerfile, or a Compose file with `compose` in its name
-    #[arg(long, short, value_name = "FILE")]
-    file: Option<String>,
-    /// Without regrow.yaml, the app's name. Default: that of its folder
-    #[arg(long, visible_alias = "app", value_name = "NAME")]
-    name: Option<Name>,
-    /// Deploy a copy with its own names, data and secrets, which all begin with NAME
-    #[arg(long = "as", value_name = "NAME")]
-    pub(super) copy: Option<Name>,
-    /// The domain of a copy, or of an app without regrow.yaml; can be repeated. Default: the ones that it has
-    #[arg(long, value_name = "DOMAIN")]
-    pub(super) domain: Vec<Domain>,
-    /// For a Compose file: whether its services run on any node, or all on one. A service that moves loses the data that is in none of its `volumes`. Default: as it is; a new app is spread if the cluster has a private network
-    #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "true", value_name = "BOOL")]
-    pub(super) spread: Option<bool>,
-    /// Do not install dependencies
-    #[arg(long)]
-    no_install: bool,
-    /// Ship this folder with a bin/, such as a pinned Python, and use it instead of the nodes' interpreter
-    #[arg(long, value_name = "DIR")]
-    runtime: Option<PathBuf>,
-}
-
 pub(super) struct AppFolder<'a> {
-    flags: &'a AppFlags,
+    pub(super) flags: &'a AppFlags,
     pub(super) path: PathBuf,
+    /// The folder that is shipped: `path`, or the workspace that it is a package of.
+    pub(super) top: PathBuf,
     file: AppFile,
     pub(super) app: Name,
     /// The name of its deploy: that of the app, or of the copy.
     pub(super) deploy: Name,
+    /// Where its processes are built.
+    place: BuildPlace,
 }
 
-/// The file that describes an app.
-enum AppFile {
-    /// With its text.
-    Spec(Box<Spec>, String),
-    /// Each type of process with its line for the shell.
-    Procfile(Vec<(String, String)>),
-    Dockerfile,
-    /// With its name.
-    Compose(String),
+/// The text of a spec, and the values that a Compose file brings along.
+#[derive(Default)]
+pub(super) struct SpecText {
+    pub(super) text: String,
+    pub(super) secrets: SecretValues,
+    /// For the builds of its images.
+    pub(super) build_variables: BTreeMap<String, String>,
 }
 
 impl<'a> AppFolder<'a> {
@@ -74,17 +48,56 @@ impl<'a> AppFolder<'a> {
         let path = named
             .canonicalize()
             .map_err(|error| Failure::usage(format!("cannot open {}: {error}", named.display())))?;
-        let file = AppFile::read(
-            &path,
-            flags.file.as_deref().map_or_else(|| default_file(&path, is_printed), Ok)?,
-            flags.copy.as_ref(),
-        )?;
-        if flags.spread.is_some() && !matches!(file, AppFile::Compose(_)) {
-            return Err(Failure::usage("`--spread` is for Compose files; a spec has `placement`"));
+        let name =
+            flags.file.first().map_or_else(|| default_file(&path, is_printed), |name| Ok(Some(name.as_str())))?;
+        let file = name.map_or(Ok(AppFile::Missing), |name| AppFile::read(&path, name, flags.copy.as_ref()))?;
+        if let Some(message) = flags.only_for_compose().filter(|_| !matches!(file, AppFile::Compose(_))) {
+            return Err(Failure::usage(message));
         }
         let app = app_name(flags, &path, &file)?;
         let deploy = flags.prefixed(&app)?;
-        Ok(AppFolder { flags, path, file, app, deploy })
+        Ok(AppFolder { flags, top: path.clone(), path, file, app, deploy, place: BuildPlace::Local })
+    }
+
+    /// Lets the nodes build its processes.
+    pub(super) fn build_on_server(&mut self, current: &Settings) {
+        self.place = BuildPlace::Server;
+        if let AppFile::Compose(file) = &self.file
+            && self.flags.file.is_empty()
+            && !current.has_networks
+            && detection::has_manifest(&self.path)
+            && regrow_compose::has_only_backing_services(&regrow_text::read(&self.path.join(file)).unwrap_or_default())
+        {
+            say(format!(
+                "{file} has only servers for development, so it is left out. To deploy those instead, add `--file {file}`."
+            ));
+            self.file = AppFile::Missing;
+        }
+        if matches!(self.file, AppFile::Procfile(_) | AppFile::Missing) {
+            self.top = detection::workspace_of(&self.path).unwrap_or(&self.path).to_owned();
+        }
+    }
+
+    /// Its path in the folder that is shipped.
+    pub(super) fn member(&self) -> &str {
+        self.path.strip_prefix(&self.top).ok().and_then(Path::to_str).unwrap_or_default()
+    }
+
+    /// Whether edition 1 refuses it, because only a build on the nodes can run it.
+    pub(super) fn needs_server_build(&self) -> bool {
+        matches!(self.file, AppFile::Missing) && !procfile::has_default(&self.path)
+    }
+
+    /// Its regrow.yaml.
+    pub(super) fn written_spec(&self) -> Option<&Spec> {
+        let AppFile::Spec(spec, _) = &self.file else { return None };
+        Some(spec)
+    }
+
+    /// Whether it is known to run containers.
+    pub(super) fn has_containers(&self) -> bool {
+        let in_spec = |spec: &Spec| spec.groups.values().any(|group| group.provider == Provider::Docker);
+        matches!(self.file, AppFile::Dockerfile(_) | AppFile::Compose(_)) || self.written_spec().is_some_and(in_spec)
     }
 
     /// A renamed app keeps the names of its records and groups.
@@ -96,8 +109,7 @@ impl<'a> AppFolder<'a> {
 
     /// The `edition` of its regrow.yaml.
     pub(super) fn written_edition(&self) -> Option<Edition> {
-        let AppFile::Spec(spec, _) = &self.file else { return None };
-        spec.edition
+        self.written_spec()?.edition
     }
 
     pub(super) fn is_compose(&self) -> bool {
@@ -108,7 +120,7 @@ impl<'a> AppFolder<'a> {
         match self.file {
             AppFile::Spec(..) => SpecSource::Written,
             AppFile::Compose(_) => SpecSource::Compose,
-            AppFile::Procfile(_) | AppFile::Dockerfile => SpecSource::Derived,
+            AppFile::Procfile(_) | AppFile::Dockerfile(_) | AppFile::Missing => SpecSource::Derived,
         }
     }
 
@@ -124,50 +136,91 @@ impl<'a> AppFolder<'a> {
         regrow_compose::written_name(&regrow_text::read(&self.path.join(file)).ok()?, &env_text)
     }
 
-    /// The text of its spec, and the secrets that come with it. `values` is for a Compose file.
+    /// The image that its spec follows from. The slug must have it before [`AppFolder::spec`].
+    pub(super) fn own_image(&self, current: &Settings) -> Result<Option<ImageSource>, Failure> {
+        let AppFile::Dockerfile(name) = &self.file else { return Ok(None) };
+        self.check_not_compose(current)?;
+        Ok(Some(image_of(name)))
+    }
+
+    /// `values` is for a Compose file.
     pub(super) fn spec(
         &self,
-        slug: &mut Slug<'_>,
+        slug: &Slug<'_>,
         current: &Settings,
         values: Values<'_>,
-        rules: Rules,
-    ) -> Result<(String, SecretValues), Failure> {
-        let default = DefaultSpec { app: &self.app, domains: &self.flags.domain, current };
+        edition: Edition,
+    ) -> Result<SpecText, Failure> {
+        let rules = edition.rules();
+        let default = DefaultSpec { app: &self.app, domains: &self.flags.domains(), current };
+        let of_processes = |processes: &[Process]| self.spec_of_processes(slug, &default, processes, edition);
         let text = match &self.file {
             AppFile::Spec(_, text) => text.clone(),
-            AppFile::Procfile(processes) => default.of_procfile(processes).map_err(Failure::usage)?,
-            AppFile::Dockerfile => {
-                self.check_not_compose(current)?;
-                let exposed = slug.add_image(&self.deploy, "")?;
-                default.of_dockerfile(&exposed, slug.start_period.filter(|_| rules.start_checks))
+            AppFile::Procfile(processes) => of_processes(&detection::in_member(processes, self.member()))?,
+            AppFile::Missing if self.place == BuildPlace::Server => {
+                let processes = detection::processes(&slug.source_files()?, self.member(), &default)?;
+                // With this line, the printed spec builds in the same way in any cluster.
+                format!("edition: {edition}\n{}", of_processes(&processes)?)
+            }
+            AppFile::Missing if self.needs_server_build() => {
+                return Err(Failure::usage(format!(
+                    "there is no {DEFAULT}, Procfile, Dockerfile or compose.yaml in {}\n  \
+                     write a Procfile with a line like `web: node server.js`, or let the nodes build it with `--edition 2 --build server`",
+                    self.path.display()
+                )));
+            }
+            AppFile::Missing => of_processes(&procfile::read(&self.path)?)?,
+            AppFile::Dockerfile(name) => {
+                let source = image_of(name);
+                let image = &slug.images[&source.key()];
+                let text = default.of_dockerfile(
+                    &image.exposed,
+                    image.start_period.filter(|_| rules.start_checks),
+                    image.has_own_init,
+                );
+                let build = source
+                    .build
+                    .dockerfile
+                    .as_ref()
+                    .map(|_| format!("    build: {}\n", serde_json::json!(source.build)));
+                text + &build.unwrap_or_default()
             }
             AppFile::Compose(file) => {
-                let translation = compose::translate(&self.path, file, &default, self.flags, values)?;
+                let translation = compose::translate(&slug.source_files()?, file, &default, self.flags, values, rules)?;
                 let mut text = translation.spec;
                 if rules.local_names && !translation.external.is_empty() {
                     text += &format!("external: {}\n", serde_json::json!(translation.external));
                 }
-                return Ok((text, translation.secrets));
+                return Ok(SpecText {
+                    text,
+                    secrets: translation.secrets,
+                    build_variables: translation.build_variables,
+                });
             }
         };
-        Ok((text, SecretValues::new()))
+        Ok(SpecText { text, ..SpecText::default() })
     }
 
-    /// Adds the files, dependencies and images that the spec needs, and the spec. Returns it if it may not need all files.
-    pub(super) fn build(&self, slug: &mut Slug<'_>, text: &str) -> Result<Option<Resolved>, Failure> {
-        let resolved = match self.file {
-            AppFile::Spec(..) | AppFile::Compose(_) => Some(self.resolve(text)?),
-            AppFile::Procfile(_) => {
-                slug.add_app(!self.flags.no_install, self.flags.runtime.as_deref(), &[]).map(|()| None)?
+    /// Adds the spec, the app's files, and either its dependencies or the plan of its build. Returns the spec if that may
+    /// need images, or not all files.
+    pub(super) fn add_files(&self, slug: &mut Slug<'_>, text: &str) -> Result<Option<Resolved>, Failure> {
+        let installs = !self.flags.no_install;
+        let runtime = self.flags.runtime.as_deref();
+        let resolved = match (&self.file, self.place) {
+            (AppFile::Dockerfile(_), _) => None,
+            (AppFile::Procfile(_) | AppFile::Missing, BuildPlace::Local) => {
+                slug.add_app(installs, runtime, &[]).map(|()| None)?
             }
-            // Its spec has needed the image already.
-            AppFile::Dockerfile => None,
+            _ => Some(self.resolve(text)?),
         };
         if let Some(Resolved { spec, .. }) = &resolved {
             let has_processes = spec.groups.values().any(|group| group.provider == Provider::Process);
-            slug.add_app(has_processes && !self.flags.no_install, self.flags.runtime.as_deref(), &spec.build)?;
-            for source in BTreeSet::from_iter(spec.groups.values().filter_map(Group::image_folder)) {
-                slug.add_image(&self.deploy, &source)?;
+            if self.place == BuildPlace::Server && (has_processes || !spec.build.is_empty()) {
+                detection::add_plan(slug, self.member(), spec, installs)?;
+            } else if !spec.packages.is_empty() {
+                return Err(Failure::usage("`packages` is for processes that the nodes build: add `--build server`"));
+            } else {
+                slug.add_app(has_processes && installs, runtime, &spec.build)?;
             }
         }
         slug.add_text(DEFAULT, text, false)?;
@@ -175,12 +228,12 @@ impl<'a> AppFolder<'a> {
     }
 
     pub(super) fn resolve(&self, text: &str) -> Result<Resolved, Failure> {
-        let name = self.flags.file.as_deref().unwrap_or(DEFAULT).to_owned();
+        let name = self.flags.file.first().map_or(DEFAULT, String::as_str).to_owned();
         let refuse = |errors: ResolveErrors| Failure::usage(errors.render(&[(name.clone(), text.to_owned())], false));
         let files = [SourceFile { name: name.clone(), text: text.to_owned() }];
         let spec = match &self.file {
             AppFile::Spec(spec, _) => Spec::clone(spec),
-            AppFile::Procfile(_) | AppFile::Dockerfile | AppFile::Compose(_) => {
+            AppFile::Procfile(_) | AppFile::Dockerfile(_) | AppFile::Missing | AppFile::Compose(_) => {
                 regrow_spec::load(&files).map_err(|errors| refuse(errors.into()))?
             }
         };
@@ -188,9 +241,33 @@ impl<'a> AppFolder<'a> {
         apply::with_sources("/", spec, &sources, SizeLimit::FULL).map_err(refuse)
     }
 
+    fn spec_of_processes(
+        &self,
+        slug: &Slug<'_>,
+        default: &DefaultSpec<'_>,
+        processes: &[Process],
+        edition: Edition,
+    ) -> Result<String, Failure> {
+        let current = default.current;
+        let has_one_service = processes.iter().filter(|process| process.is_service()).count() == 1;
+        let data = if !edition.rules().server_builds {
+            Vec::new()
+        } else if self.place == BuildPlace::Server
+            && has_one_service
+            && !current.is_released
+            && !current.has_database_url
+        {
+            kept_files::find(&slug.source_files()?, self.member())
+        } else {
+            current.data.clone()
+        };
+        let lines = Vec::from_iter(processes.iter().map(|process| (process.name.clone(), process.shell_line())));
+        default.of_procfile(&lines, &data).map_err(Failure::usage)
+    }
+
     /// A forgotten `--file` must not replace all services of a Compose file by one.
     fn check_not_compose(&self, current: &Settings) -> Result<(), Failure> {
-        let Some(file) = compose_file(&self.path).filter(|_| self.flags.file.is_none()) else { return Ok(()) };
+        let Some(file) = compose_file(&self.path).filter(|_| self.flags.file.is_empty()) else { return Ok(()) };
         if current.has_networks {
             let deploy = &self.deploy;
             return Err(Failure::usage(format!(
@@ -202,82 +279,15 @@ impl<'a> AppFolder<'a> {
     }
 }
 
-impl AppFlags {
-    /// A name of the app as its copy has it.
-    pub(super) fn prefixed(&self, name: &Name) -> Result<Name, Failure> {
-        let prefix = self.copy.as_ref().map(|copy| format!("{copy}-")).unwrap_or_default();
-        Name::shortened(&format!("{prefix}{name}")).map_err(Failure::usage)
-    }
+/// Each image that is built for a spec, once.
+pub(super) fn images_of(resolved: Option<&Resolved>) -> Vec<ImageSource> {
+    let sources = resolved.iter().flat_map(|resolved| resolved.spec.groups.values()).filter_map(Group::image_source);
+    BTreeMap::from_iter(sources.map(|source| (source.key(), source))).into_values().collect()
 }
 
-impl AppFile {
-    fn read(folder: &Path, name: &str, copy: Option<&Name>) -> Result<AppFile, Failure> {
-        Ok(match name {
-            _ if name.contains('/') => {
-                return Err(Failure::usage("--file names a file in the app's folder; name that with --folder"));
-            }
-            "Procfile" => AppFile::Procfile(
-                procfile::read(folder)?.iter().map(|process| (process.name.clone(), process.shell_line())).collect(),
-            ),
-            "Dockerfile" => AppFile::Dockerfile,
-            _ if name.contains("compose") => AppFile::Compose(name.to_owned()),
-            _ => {
-                let (spec, text) = bundle::read_app(&folder.join(name), copy.map(Name::as_str))?;
-                AppFile::Spec(Box::new(spec), text)
-            }
-        })
-    }
-}
-
-/// The app that the files in a folder describe.
-pub(crate) struct FolderApp {
-    pub(crate) name: Name,
-    /// Its folder, if it is only named after that.
-    pub(crate) named_after: Option<PathBuf>,
-}
-
-/// The app whose folder is the working directory.
-///
-/// Errors: the folder's spec cannot be read.
-pub(crate) fn app_here() -> Result<Option<FolderApp>, Failure> {
-    let Ok(folder) = std::env::current_dir() else { return Ok(None) };
-    match default_file(&folder, true) {
-        Ok(DEFAULT) => {
-            let (spec, _) = bundle::read_app(Path::new(DEFAULT), None)?;
-            Ok(spec.app.map(|name| FolderApp { name, named_after: None }))
-        }
-        Ok(_) => Ok(Name::new(&default_name(&folder)).ok().map(|name| FolderApp { name, named_after: Some(folder) })),
-        Err(_) => Ok(None),
-    }
-}
-
-fn default_file(folder: &Path, is_printed: bool) -> Result<&'static str, Failure> {
-    let has = |file: &&str| folder.join(file).symlink_metadata().is_ok();
-    // `--print >regrow.yaml` creates the file before this command runs.
-    let is_output = is_printed && folder.join(DEFAULT).metadata().is_ok_and(|file| file.len() == 0);
-    if has(&DEFAULT) && !is_output {
-        Ok(DEFAULT)
-    } else if has(&"regrow.yml") {
-        Err(Failure::usage(format!("rename regrow.yml to {DEFAULT}")))
-    } else if has(&"Procfile") && has(&"Dockerfile") && !is_printed {
-        Err(Failure::usage(
-            "there is a Procfile and a Dockerfile, so it is not clear whether the app runs in containers\n  \
-             add `--file Procfile` or `--file Dockerfile`",
-        ))
-    } else {
-        let by_script = || procfile::has_default(folder).then_some("Procfile");
-        ["Procfile", "Dockerfile"].into_iter().find(has).or(compose_file(folder)).or_else(by_script).ok_or_else(|| {
-            Failure::usage(format!(
-                "there is no {DEFAULT}, Procfile, Dockerfile or compose.yaml in {}\n  \
-                 write a Procfile with a line like `web: node server.js`, or see `regrow deploy --help`",
-                folder.display()
-            ))
-        })
-    }
-}
-
-fn compose_file(folder: &Path) -> Option<&'static str> {
-    COMPOSE_FILES.into_iter().find(|file| folder.join(file).exists())
+fn image_of(dockerfile: &str) -> ImageSource {
+    let dockerfile = (dockerfile != "Dockerfile").then(|| dockerfile.to_owned());
+    ImageSource { folder: String::new(), build: ImageBuild { dockerfile, ..ImageBuild::default() } }
 }
 
 fn app_name(flags: &AppFlags, folder: &Path, file: &AppFile) -> Result<Name, Failure> {
@@ -294,7 +304,7 @@ fn app_name(flags: &AppFlags, folder: &Path, file: &AppFile) -> Result<Name, Fai
                 "{DEFAULT} is the spec of a cluster\n  run `regrow apply`, or change its `cluster:` to `app:`"
             ))
         }),
-        AppFile::Procfile(_) | AppFile::Dockerfile | AppFile::Compose(_) => {
+        AppFile::Procfile(_) | AppFile::Dockerfile(_) | AppFile::Missing | AppFile::Compose(_) => {
             let own = default_name(folder);
             let name = flags.name.clone().or(Name::new(&own).ok());
             name.ok_or_else(|| Failure::usage(format!("`{own}` cannot be the name of an app: give one with --name")))

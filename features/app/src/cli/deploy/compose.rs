@@ -1,11 +1,14 @@
 //! The spec of an app that has a Compose file.
 
-use super::app_folder::AppFlags;
+use super::app_flags::AppFlags;
 use crate::decide::default_spec::DefaultSpec;
+use regrow_build::app::{Slug, SourceFiles};
 use regrow_client::exit::{Failure, plain, say};
 use regrow_client::imported::{absolute, environment, read_if_present};
-use regrow_compose::{App, Input, Translation};
+use regrow_compose::{App, Input, OVERRIDE_FILE_NAMES, Translation};
 use regrow_model::Name;
+use regrow_model::app::{Rules, join};
+use regrow_model::spec::Spec;
 use std::path::Path;
 
 /// The source of the values of a Compose file's secrets.
@@ -19,11 +22,12 @@ pub(super) enum Values<'a> {
 
 /// Also prints the settings that are not carried over.
 pub(super) fn translate(
-    folder: &Path,
+    SourceFiles { folder, paths }: &SourceFiles<'_>,
     file: &str,
-    DefaultSpec { app, domains, current }: &DefaultSpec<'_>,
+    DefaultSpec { app, current, .. }: &DefaultSpec<'_>,
     flags: &AppFlags,
     values: Values<'_>,
+    rules: Rules,
 ) -> Result<Translation, Failure> {
     let env_file = match values {
         Values::Local(file) => file,
@@ -40,14 +44,25 @@ pub(super) fn translate(
         is_same_folder: true,
         project_name: Some(app.as_str()),
         node: current.node.as_ref().map(Name::as_str),
-        profiles: &[],
+        profiles: &flags.profile,
         env_files: &Vec::from_iter(env_file.map(absolute).transpose()?),
         environment: &environment(),
         read: &|path| read_if_present(&folder.join(path)),
     };
-    let kept = current.domains.values().next().map_or(&[][..], Vec::as_slice);
+    let reads_default = rules.compose_defaults && flags.file.is_empty();
+    let default = OVERRIDE_FILE_NAMES.into_iter().find(|name| reads_default && folder.join(name).exists());
+    if let Some(name) = default {
+        say(format!(
+            "warning: {name} overrides {file}, as with `docker compose up`; if it is for development, add `--file {file}`"
+        ));
+    }
     let app = App {
-        domains: if domains.is_empty() { kept } else { domains },
+        domains: flags.domain.iter().map(|flag| (flag.service.clone(), flag.domain.clone())).collect(),
+        current_domains: current.domains.clone(),
+        current_groups: current.sizes.keys().filter(|_| rules.compose_defaults).cloned().collect(),
+        overrides: flags.file.iter().skip(1).map(String::as_str).chain(default).collect(),
+        shipped: paths.clone(),
+        follows_policies: rules.compose_defaults,
         copy: flags.copy.as_ref().map(Name::as_str),
         sets_secrets: matches!(values, Values::Local(_)),
         may_spread,
@@ -60,4 +75,26 @@ pub(super) fn translate(
         say(regrow_compose::report(&translation.notes));
     }
     Ok(translation)
+}
+
+/// Adds the files that containers only read, also if git ignores them: a site's settings, a certificate, or a built folder.
+pub(super) fn add_mounted_files(
+    slug: &mut Slug<'_>,
+    folder: &Path,
+    spec: &Spec,
+    has_env_file: bool,
+) -> Result<(), Failure> {
+    let volumes = spec.groups.values().flat_map(|group| &group.volumes).filter(|volume| volume.is_path());
+    let (read, written): (Vec<_>, Vec<_>) = volumes.partition(|volume| volume.read_only);
+    let written = Vec::from_iter(written.iter().filter_map(|volume| join("", &volume.source)));
+    for path in read.iter().filter_map(|volume| join("", &volume.source)) {
+        let overlaps = |other: &String| Path::new(other).starts_with(&path) || Path::new(&path).starts_with(other);
+        // With `--env-file`, `.env` has the values for development.
+        let is_replaced = has_env_file && path == ".env";
+        if folder.join(&path).exists() && !is_replaced && !slug.files.keys().chain(&written).any(overlaps) {
+            say(format!("{} is ignored, but is shipped because a service mounts it.", plain(&path)));
+            slug.add_ignored(&path)?;
+        }
+    }
+    Ok(())
 }

@@ -54,6 +54,6 @@ pub(crate) fn accepted(Diff { refused, .. }: &Diff, title: &str) -> Result<(), F
 }
 
 /// The text is from a branch that nobody may have reviewed yet.
-fn plain_lines(text: &str) -> String {
+pub(super) fn plain_lines(text: &str) -> String {
     text.lines().map(plain).collect::<Vec<_>>().join("\n")
 }

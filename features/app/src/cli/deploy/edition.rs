@@ -39,6 +39,9 @@ impl EditionFlags {
         if let Some(known) = written.or(self.edition).or(running.edition) {
             return Ok(known);
         }
+        if folder.needs_server_build() {
+            return Ok(Edition::Second);
+        }
         if let Some(text) = std::env::var(VARIABLE).ok().filter(|text| !text.is_empty()) {
             return text.parse().map_err(|error| Failure::usage(format!("{VARIABLE}: {error}")));
         }
@@ -60,7 +63,8 @@ impl EditionFlags {
             "The app changes to edition {edition}, and keeps its names, data, secrets and domains. New objects get\n\
              its name in front, variables become part of each release, and --env-file no longer removes any.\n\
              Unless its spec has `sandbox: false`, all groups restart in a sandbox, databases too. There they keep only\n\
-             the files named in `data`, get an empty home and /tmp, and reach no other program on localhost."
+             the files named in `data`, get an empty home and /tmp, and reach no other program on localhost.\n\
+             The nodes then also build it, with a runtime of its own. A Compose app gets its override file."
         ));
         if self.yes {
             return Ok(());

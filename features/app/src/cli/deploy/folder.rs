@@ -1,25 +1,30 @@
 //! `regrow deploy` in the folder of an app.
 
-use super::app_folder::{AppFlags, AppFolder};
+use super::app_flags::AppFlags;
+use super::app_folder::{AppFolder, SpecText, images_of};
+use super::builds::Builds;
 use super::compose::Values;
 use super::edition::EditionFlags;
+use super::hashes::KnownHashes;
 use super::secrets::{self, EnvFile, SecretValues};
-use super::ship::Shipment;
-use super::{diff, local_state, project};
+use super::{compose, detection, diff, local_state, place, project};
+use crate::api::builds::Refresh;
 use crate::api::{AppDetails, Diff, NewRelease, Queued};
 use crate::cli::{follow, git};
-use crate::decide::default_spec::Settings;
+use crate::client::compression::Compression;
+use crate::decide::default_spec::{DATABASE_URL, Settings};
+use crate::decide::manifest::Manifest;
 use crate::decide::project::{Domains, Mismatch};
 use crate::decide::state_warnings::{AppState, LocalState, SpecSource};
 use clap::Args;
-use regrow_build::app::Slug;
+use regrow_build::app::{LocalOptions, Slug};
 use regrow_build::cache::CacheFolder;
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, plain, print, say};
 use regrow_control::apply::Verb;
 use regrow_control::features::app::UploadSettings;
-use regrow_model::app::{Edition, Project};
-use regrow_model::spec::{Group, Spec};
+use regrow_model::app::{Edition, Project, Tree};
+use regrow_model::spec::{BuildPlace, Group, Spec};
 use regrow_model::{Kind, Name};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -30,6 +35,11 @@ pub(super) struct Folder {
     app: AppFlags,
     #[command(flatten)]
     edition: EditionFlags,
+    #[command(flatten)]
+    refresh: Refresh,
+    /// Install the distribution's Docker on all nodes that have none
+    #[arg(long, conflicts_with_all = ["dry_run", "print"])]
+    install_docker: bool,
     /// Give the app the variables of this file, as secrets. Later releases keep them. For a Compose file, it replaces .env
     #[arg(long, value_name = "FILE")]
     env_file: Option<PathBuf>,
@@ -42,7 +52,7 @@ pub(super) struct Folder {
     /// Print the app's spec, and deploy nothing
     #[arg(long, conflicts_with_all = ["dry_run", "json"])]
     print: bool,
-    /// Build and send the files, and print what would change, without changing it
+    /// Send the files, and print what would change, without changing it. Only a local build runs
     #[arg(long)]
     dry_run: bool,
     /// Print JSON instead of text
@@ -59,50 +69,166 @@ impl Folder {
     pub(super) async fn run(self, client: &Client) -> Result<(), Failure> {
         let mut folder = AppFolder::open(&self.app, self.print)?;
         // Before the build, so that a wrong cluster or a missing permission shows at once.
-        let running = match client.get::<AppDetails>(&format!("/api/apps/{}", folder.deploy)).await {
-            Err(failure) if self.print && failure.code == Code::Unreachable => AppDetails::default(),
-            running => running?,
-        };
-        let edition = self.edition.choose(client, &folder, &running).await?;
-        match running.id.clone() {
-            Some(id) => folder.use_id(id)?,
-            None if self.print || edition == Edition::First => {}
-            None => {
-                return Err(Failure::usage(format!("edition {edition} needs newer agents: run `regrow node upgrade`")));
-            }
-        }
+        let (mut running, edition) = self.look_up(client, &mut folder).await?;
+        let variables = self.choose_place(&mut folder, &mut running, edition)?;
         let app = &folder.deploy;
         let current = &running.settings;
         let scratch = CacheFolder::of_environment().scratch()?;
-        let mut slug = Slug::new(&scratch, &folder.path);
-        let sources = if self.print { Vec::new() } else { slug.source_paths()? };
-        let variables = self.read_env_file(&folder, &sources, current)?;
-        let values = if self.print && self.env_file.is_none() {
-            Values::Stored
-        } else {
-            Values::Local(self.env_file.as_deref())
+        let mut slug = Slug::new(&scratch, &folder.top);
+        let sources = if self.print { Vec::new() } else { self.checked_sources(&folder, &slug, current)? };
+        if edition.rules().server_builds {
+            let variables = variables.clone().unwrap_or_default();
+            slug.local =
+                LocalOptions { variables, compiles_byte_code: true, reuses_dependencies: !self.refresh.no_cache };
+        }
+        let mut release = self.new_release(&folder, &running, edition);
+        let builds = Builds {
+            client,
+            app,
+            compression: running.builder.map_or(Compression::None, |_| Compression::Zstd),
+            hashes: KnownHashes::of_folder(&folder.top, scratch.cache()),
+            refresh: self.refresh,
+            image_place: self.image_place(client, &folder, &running, edition).await?,
+            timeout: folder.written_spec().map(|spec| spec.builder.clone()).unwrap_or_default().timeout,
+            release: NewRelease { variables: variables.clone().unwrap_or_default(), ..release.clone() },
         };
-        let (text, secrets) = folder.spec(&mut slug, current, values, edition.rules())?;
+
+        if let Some(source) = folder.own_image(current)? {
+            builds.add_image(&mut slug, source, &BTreeMap::new()).await?;
+        }
+        let is_from_cluster = self.print && self.env_file.is_none();
+        let values = if is_from_cluster { Values::Stored } else { Values::Local(self.env_file.as_deref()) };
+        let SpecText { text, secrets, build_variables } = folder.spec(&slug, current, values, edition)?;
         if self.print {
             return print(&text);
         }
-        let resolved = folder.build(&mut slug, &text)?;
+        let resolved = folder.add_files(&mut slug, &text)?;
         // The agent reports the errors of a derived spec.
         let spec = resolved
             .clone()
             .or_else(|| folder.resolve(&text).ok())
             .map_or_else(|| Spec::empty(app), |resolved| resolved.spec);
+        if folder.is_compose() {
+            compose::add_mounted_files(&mut slug, &folder.path, &spec, self.env_file.is_some())?;
+        }
+        for source in images_of(resolved.as_ref()) {
+            builds.add_image(&mut slug, source, &build_variables).await?;
+        }
         let mut all_values = EnvFile::of(variables.clone().unwrap_or_default(), app)?.secrets;
         all_values.extend(secrets.clone());
         report_state(&folder, &slug, &spec, &all_values);
-        let tree = Shipment::of(slug.files, resolved.as_ref())?.send(client, app).await?;
+        let plan = slug.plan.take();
+        release.tree = builds.send(slug, resolved.as_ref().filter(|_| plan.is_none())).await?;
         drop(scratch);
 
+        let to_set = if edition.rules().release_variables {
+            release.variables = variables.unwrap_or_default();
+            release.secrets = secrets;
+            SecretValues::new()
+        } else {
+            self.secrets_outside_release(app, &running, &mut release, variables, secrets)?
+        };
+        // Before a build on a node, because that gets the app's secrets.
+        release.project = self.identify(client, &folder, &sources, &spec, &release).await?;
+        match plan {
+            Some(plan) if self.dry_run => detection::show(&plan),
+            Some(_) => {
+                release.tree = builds.build(release.tree).await?;
+                if running.edition.is_none() {
+                    release.project = self.identify(client, &folder, &sources, &spec, &release).await?;
+                }
+            }
+            None => {}
+        }
+        if running.edition.is_some_and(|has| has != edition) && !self.dry_run {
+            self.edition.confirm_change(edition, &client.post(&format!("/api/apps/{app}/plan"), &release).await?)?;
+        }
+        self.release(client, app, &release, &to_set).await
+    }
+
+    /// The app as it runs, and the edition of its next release.
+    async fn look_up(&self, client: &Client, folder: &mut AppFolder<'_>) -> Result<(AppDetails, Edition), Failure> {
+        let running = match client.get::<AppDetails>(&format!("/api/apps/{}", folder.deploy)).await {
+            Err(failure) if self.print && failure.code == Code::Unreachable => AppDetails::default(),
+            running => running?,
+        };
+        let edition = self.edition.choose(client, folder, &running).await?;
+        let needs_upgrade =
+            |what: &str| Failure::usage(format!("{what} needs newer agents: run `regrow node upgrade`"));
+        match running.id.clone() {
+            Some(id) => folder.use_id(id)?,
+            None if self.print => {}
+            None if edition != Edition::First => return Err(needs_upgrade(&format!("edition {edition}"))),
+            None if place::asked(folder) == Some(BuildPlace::Server) => {
+                return Err(needs_upgrade("a build on the nodes"));
+            }
+            None if self.refresh.pull => return Err(needs_upgrade("--pull")),
+            None => {}
+        }
+        Ok((running, edition))
+    }
+
+    /// Chooses where the processes are built, and returns the variables of `--env-file`. A Compose file reads those itself.
+    fn choose_place(
+        &self,
+        folder: &mut AppFolder<'_>,
+        running: &mut AppDetails,
+        edition: Edition,
+    ) -> Result<Option<BTreeMap<String, String>>, Failure> {
+        let read = || self.env_file.as_deref().map(secrets::read_variables).transpose();
+        let of_file = if folder.is_compose() { None } else { read()? };
+        let in_spec = |name: &str| {
+            folder
+                .written_spec()
+                .is_some_and(|spec| spec.groups.values().any(|group| group.environment.contains_key(name)))
+        };
+        let is_of_app = |name: &str| {
+            running.variables.contains(name)
+                || in_spec(name)
+                || of_file.as_ref().is_some_and(|file| file.contains_key(name))
+        };
+        let may_move = place::asked(folder).is_none() && running.build.is_none() && !folder.needs_server_build();
+        if place::of_processes(folder, edition.rules(), running.build.is_some())? == BuildPlace::Server
+            && (folder.has_containers() || !place::needs_this_machine(folder, may_move, is_of_app))
+        {
+            folder.build_on_server(&running.settings);
+        }
+        // Its Compose file may have been left out just now.
+        let variables = if of_file.is_none() && !folder.is_compose() { read()? } else { of_file };
+        running.settings.has_database_url |= variables.as_ref().is_some_and(|file| file.contains_key(DATABASE_URL));
+        Ok(variables)
+    }
+
+    /// `None`: no image is built.
+    async fn image_place(
+        &self,
+        client: &Client,
+        folder: &AppFolder<'_>,
+        running: &AppDetails,
+        edition: Edition,
+    ) -> Result<Option<BuildPlace>, Failure> {
+        let mut builder = running.builder.unwrap_or_default();
+        // A script for edition 1 expects no question.
+        let is_missing = edition.rules().server_builds
+            && builder.may_build_images
+            && !builder.has_docker
+            && !builder.has_container_nodes;
+        if self.dry_run {
+            builder.has_docker |= is_missing;
+        } else if self.install_docker || is_missing && folder.has_containers() && !self.print {
+            builder.has_docker = place::offer_docker(client, self.install_docker).await?;
+        }
+        Ok(Some(place::of_images(folder, edition.rules(), builder))
+            .filter(|place| !self.dry_run || *place == BuildPlace::Local))
+    }
+
+    /// A release that has neither files nor values yet.
+    fn new_release(&self, folder: &AppFolder<'_>, running: &AppDetails, edition: Edition) -> NewRelease {
         let env_file = self.env_file.as_ref().filter(|_| folder.is_compose()).map(|path| path.display().to_string());
-        let domain = self.app.copy.as_ref().map(|_| self.app.domain.clone()).unwrap_or_default();
+        let domain = self.app.copy.as_ref().map(|_| self.app.domains()).unwrap_or_default();
         let subject = self.message.clone().or_else(|| git::output(&folder.path, &["log", "-1", "--format=%h %s"]));
-        let mut release = NewRelease {
-            tree,
+        NewRelease {
+            tree: Manifest::of(&Tree::default()).id,
             author: git::author(&folder.path),
             subject: subject.unwrap_or_else(|| "from a folder".to_owned()),
             settings: UploadSettings { copy: self.app.copy.clone(), domain, environment: None, env_file },
@@ -111,28 +237,31 @@ impl Folder {
             variables: BTreeMap::new(),
             secrets: SecretValues::new(),
             project: None,
-        };
+            pull: self.refresh.pull,
+        }
+    }
+
+    /// In edition 1, the release only names its secrets. Returns their values.
+    fn secrets_outside_release(
+        &self,
+        app: &Name,
+        running: &AppDetails,
+        release: &mut NewRelease,
+        variables: Option<BTreeMap<String, String>>,
+        secrets: SecretValues,
+    ) -> Result<SecretValues, Failure> {
         let mut to_set = SecretValues::new();
-        if edition.rules().release_variables {
-            release.variables = variables.unwrap_or_default();
-            release.secrets = secrets;
-        } else {
-            for (name, value) in secrets {
-                to_set.insert(self.app.prefixed(&name)?, value);
-            }
-            if let Some(variables) = variables {
-                report_removed(&running, &variables);
-                let file = EnvFile::of(variables, app)?;
-                to_set.extend(file.secrets);
-                release.settings.environment = Some(file.variables);
-            }
-            release.new_secrets = to_set.keys().cloned().collect();
+        for (name, value) in secrets {
+            to_set.insert(self.app.prefixed(&name)?, value);
         }
-        release.project = self.identify(client, &folder, &sources, &spec, &release).await?;
-        if running.edition.is_some_and(|has| has != edition) && !self.dry_run {
-            self.edition.confirm_change(edition, &client.post(&format!("/api/apps/{app}/plan"), &release).await?)?;
+        if let Some(variables) = variables {
+            report_removed(running, &variables);
+            let file = EnvFile::of(variables, app)?;
+            to_set.extend(file.secrets);
+            release.settings.environment = Some(file.variables);
         }
-        self.release(client, app, &release, &to_set).await
+        release.new_secrets = to_set.keys().cloned().collect();
+        Ok(to_set)
     }
 
     /// The folder's project, if the agent records projects.
@@ -159,7 +288,7 @@ impl Folder {
         }
         let named = match (folder.spec_source(), &self.app.copy) {
             (SpecSource::Written, None) => spec.routes.values().flat_map(|route| &route.domain).collect(),
-            _ => self.app.domain.iter().collect(),
+            _ => self.app.domain.iter().map(|flag| &flag.domain).collect(),
         };
         let domains = Domains::compare(&running.settings.domains.values().flatten().collect(), &named);
         match project::check(folder, sources, &project, origin, domains) {
@@ -171,26 +300,26 @@ impl Folder {
         Ok(Some(project))
     }
 
-    /// A Compose file reads its variables itself.
-    fn read_env_file(
+    /// The shipped paths in the app's own folder.
+    ///
+    /// Errors: a file with variables would be shipped, or is missing.
+    fn checked_sources(
         &self,
         folder: &AppFolder<'_>,
-        sources: &[PathBuf],
+        slug: &Slug<'_>,
         current: &Settings,
-    ) -> Result<Option<BTreeMap<String, String>>, Failure> {
+    ) -> Result<Vec<PathBuf>, Failure> {
+        let sources = slug.source_paths()?;
         match &self.env_file {
-            _ if self.print => Ok(None),
+            Some(path) => secrets::check_not_shipped(path, &folder.top, &sources)?,
             None => {
                 if self.app.copy.is_some() {
-                    secrets::report_shipped(sources);
+                    secrets::report_shipped(&sources);
                 }
-                self.check_without_env_file(folder, current).map(|()| None)
-            }
-            Some(path) => {
-                secrets::check_not_shipped(path, &folder.path, sources)?;
-                (!folder.is_compose()).then(|| secrets::read_variables(path)).transpose()
+                self.check_without_env_file(folder, current)?;
             }
         }
+        Ok(sources.iter().filter_map(|path| Some(path.strip_prefix(folder.member()).ok()?.to_owned())).collect())
     }
 
     /// A Compose file then reads `.env`, which must not replace the secrets of another file, or give a copy those of the app.
@@ -261,8 +390,8 @@ async fn changes_only_routes(client: &Client, app: &Name, release: &NewRelease) 
 
 /// Warns of state that the app's instances would not share, and of data that one machine holds.
 fn report_state(folder: &AppFolder<'_>, slug: &Slug<'_>, spec: &Spec, secrets: &SecretValues) {
-    let volumes = |group: &Group| match (group.image_folder(), &group.image) {
-        (Some(source), _) => slug.volumes_of_built(&source),
+    let volumes = |group: &Group| match (group.image_source(), &group.image) {
+        (Some(source), _) => slug.images.get(&source.key()).map(|image| image.volumes.clone()).unwrap_or_default(),
         (None, Some(image)) => slug.volumes_of(image),
         (None, None) => Vec::new(),
     };

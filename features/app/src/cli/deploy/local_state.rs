@@ -57,7 +57,7 @@ fn files(top: &Path) -> Vec<PathBuf> {
     files
 }
 
-fn is_database(path: &Path) -> bool {
+pub(super) fn is_database(path: &Path) -> bool {
     let has_header = || read_start(path, SQLITE_HEADER.len() as u64).is_some_and(|start| start == SQLITE_HEADER);
     has_extension(path, &["sqlite", "sqlite3"]) || !is_code(path) && has_header()
 }

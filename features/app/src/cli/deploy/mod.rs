@@ -1,11 +1,18 @@
-pub(super) mod app_folder;
+pub(super) mod app_file;
+mod app_flags;
+mod app_folder;
+mod builds;
 mod compose;
+mod detection;
 pub(super) mod diff;
 mod edition;
 mod folder;
+mod hashes;
+mod kept_files;
 mod local_state;
 mod ls;
 mod pack;
+mod place;
 pub(super) mod project;
 mod secrets;
 mod ship;
@@ -26,7 +33,7 @@ use wait::Wait;
 /// Deploy the app in this folder, or list and roll back releases
 ///
 /// Without a command, it builds the app by its regrow.yaml, Procfile, Dockerfile or
-/// compose.yaml, sends the files that the cluster lacks, and follows the rollout.
+/// compose.yaml, or else by its language, sends the files that the cluster lacks, and follows the rollout.
 /// The exit code is 3 if the plan is not accepted, and 1 if the release or a new variable fails.
 /// Ctrl-C does not stop a rollout; `regrow rollback` does.
 ///
@@ -55,6 +62,8 @@ enum AnyCommand {
     ForDeploy(Command),
     #[command(hide = true)]
     Pack(pack::Pack),
+    #[command(hide = true)]
+    PackImage(pack::PackImage),
 }
 
 #[derive(Subcommand)]
@@ -150,6 +159,7 @@ impl Deploy {
         let command = match self.command {
             None => return self.folder.run(&target.client()?).await,
             Some(AnyCommand::Pack(pack)) => return pack.run(),
+            Some(AnyCommand::PackImage(pack)) => return pack.run(),
             Some(AnyCommand::ForDeploy(command)) => command,
         };
         let client = &target.client()?;
@@ -236,7 +246,10 @@ impl WhichCommit {
 fn choose(all: &[DeployDetails], name: Option<Name>) -> Result<&DeployDetails, Failure> {
     let has_apps = all.iter().any(|deploy| !deploy.status.source.is_git());
     let own: Vec<&DeployDetails> = all.iter().filter(|deploy| deploy.status.preview_of.is_none()).collect();
-    match (name.or_else(|| Some(app_folder::app_here().ok()??.name).filter(|_| has_apps)), &own[..]) {
+    let is_meant = |app: &app_file::FolderApp| {
+        has_apps && (!app.is_guess || own.iter().any(|deploy| deploy.status.name == app.name))
+    };
+    match (name.or_else(|| Some(app_file::app_here().ok()?.filter(is_meant)?.name)), &own[..]) {
         (Some(name), _) => {
             let found = all.iter().find(|deploy| deploy.status.name == name || *deploy.status.shown_name() == name);
             found.ok_or_else(|| Failure::new(Code::NotFound, DeployError::NotFound(name)))

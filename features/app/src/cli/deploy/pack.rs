@@ -1,19 +1,24 @@
-//! `regrow deploy pack`, by which the leader builds a commit.
+//! The hidden commands by which an agent reads a commit, and builds an image.
 
-use super::app_folder::{AppFlags, AppFolder};
+use super::app_flags::AppFlags;
+use super::app_folder::{AppFolder, images_of};
 use super::compose::Values;
+use super::hashes::KnownHashes;
+use super::place;
 use super::ship::Shipment;
+use crate::api::builds::{ImageOrder, PackedImage};
 use crate::client::blobs::Blobs;
 use crate::decide::default_spec::Settings;
 use clap::Args;
-use regrow_build::app::Slug;
+use regrow_build::app::{ImageOptions, Slug};
 use regrow_build::cache::CacheFolder;
 use regrow_client::exit::{Failure, print};
-use regrow_model::Name;
 use regrow_model::app::Edition;
+use regrow_model::spec::BuildPlace;
+use regrow_model::{Digest, Name};
 use std::path::PathBuf;
 
-/// Build a folder into the files that a node keeps, and print the id of its tree
+/// Turn a folder into the files that a node keeps, and print the id of its tree
 #[derive(Args)]
 pub(super) struct Pack {
     /// The deploy that it is for
@@ -22,29 +27,64 @@ pub(super) struct Pack {
     blobs: PathBuf,
     #[command(flatten)]
     app: AppFlags,
-    /// The node for the containers of a Compose file
+    /// The settings of the running app, as JSON
     #[arg(long)]
-    node: Option<Name>,
+    settings: String,
     /// The app's edition
     #[arg(long)]
     edition: Edition,
 }
 
+/// Build the image that standard input describes, and print its files
+#[derive(Args)]
+pub(super) struct PackImage {
+    /// The deploy that it is for
+    deploy: Name,
+    /// The folder of that deploy's files
+    blobs: PathBuf,
+    /// The folder with its Dockerfile and its context
+    folder: PathBuf,
+}
+
 impl Pack {
     pub(super) fn run(self) -> Result<(), Failure> {
+        let current: Settings = serde_json::from_str(&self.settings).map_err(Failure::usage)?;
         let mut folder = AppFolder::open(&self.app, false)?;
         folder.deploy = self.deploy;
+        let needed = (folder.needs_server_build() && !current.is_released).then_some(Edition::Second);
+        let edition = folder.written_edition().or(needed).unwrap_or(self.edition);
+        if place::of_processes(&folder, edition.rules(), false)? == BuildPlace::Server {
+            folder.build_on_server(&current);
+        }
         let scratch = CacheFolder::of_environment().scratch()?;
-        let mut slug = Slug::new(&scratch, &folder.path);
+        let mut slug = Slug::new(&scratch, &folder.top);
+        if let Some(source) = folder.own_image(&current)? {
+            slug.add_image(&folder.deploy, &source, &ImageOptions::default())?;
+        }
         // A commit sets no secrets. If its spec names one that the cluster lacks, its verdict says so.
-        let (text, _) = folder.spec(
-            &mut slug,
-            &Settings { node: self.node, ..Settings::default() },
-            Values::Stored,
-            self.edition.rules(),
-        )?;
-        folder.build(&mut slug, &text)?;
-        let stored = Shipment::of(slug.files, None)?.store(&Blobs { folder: self.blobs });
-        print(&format!("{}\n", stored.map_err(|error| Failure::failed(format!("cannot keep the files: {error}")))?))
+        let spec = folder.spec(&slug, &current, Values::Stored, edition)?;
+        let resolved = folder.add_files(&mut slug, &spec.text)?;
+        for source in images_of(resolved.as_ref()) {
+            slug.add_image(&folder.deploy, &source, &ImageOptions::default())?;
+        }
+        print(&format!("{}\n", store(slug, &Blobs { folder: self.blobs })?))
     }
+}
+
+impl PackImage {
+    pub(super) fn run(self) -> Result<(), Failure> {
+        let ImageOrder { source, options, .. } = serde_json::from_reader(std::io::stdin()).map_err(Failure::usage)?;
+        let scratch = CacheFolder::of_environment().scratch()?;
+        let mut slug = Slug::new(&scratch, &self.folder);
+        slug.add_image_from(&self.folder, &self.deploy, &source, &options)?;
+        let facts = slug.images[&source.key()].clone();
+        let blobs = Blobs { folder: self.blobs };
+        let entries = blobs.tree(store(slug, &blobs)?).map_err(Failure::failed)?.entries;
+        print(&serde_json::json!(PackedImage { entries, facts }).to_string())
+    }
+}
+
+fn store(slug: Slug<'_>, blobs: &Blobs) -> Result<Digest, Failure> {
+    let stored = Shipment::of(slug.files, None, &KnownHashes::default())?.store(blobs);
+    stored.map_err(|error| Failure::failed(format!("cannot keep the files: {error}")))
 }

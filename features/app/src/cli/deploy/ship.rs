@@ -1,23 +1,24 @@
 //! Sends a node those files of an app that it does not have.
 
+use super::hashes::KnownHashes;
 use crate::client::blobs::{Blobs, append};
+use crate::client::compression::Compression;
 use crate::client::pipe;
 use crate::decide::built::remove_unused;
 use crate::decide::manifest::Manifest;
-use futures_util::TryStreamExt;
 use regrow_build::app::SlugFile;
 use regrow_client::connection::Client;
 use regrow_client::exit::{Failure, say};
 use regrow_client::progress::Progress;
 use regrow_control::apply::Resolved;
 use regrow_model::app::{Tree, TreeEntry};
-use regrow_model::limits::{UPLOAD_FILE_BYTES_MAX, UPLOAD_FILES_MAX};
+use regrow_model::limits::UPLOAD_FILES_MAX;
 use regrow_model::{Digest, Name};
 use regrow_text::{counted, size};
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Write};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
 use std::thread;
 
@@ -35,8 +36,20 @@ enum Blob {
     Manifest(Vec<u8>),
 }
 
+/// Shows how much of an archive was written, before its compression.
+struct WithProgress<W> {
+    to: W,
+    done: u64,
+    all: u64,
+    progress: Progress,
+}
+
 impl Shipment {
-    pub(super) fn of(files: BTreeMap<String, SlugFile>, spec: Option<&Resolved>) -> Result<Shipment, Failure> {
+    pub(super) fn of(
+        files: BTreeMap<String, SlugFile>,
+        spec: Option<&Resolved>,
+        known: &KnownHashes,
+    ) -> Result<Shipment, Failure> {
         if files.len() > UPLOAD_FILES_MAX {
             let count = files.len();
             return Err(Failure::usage(format!(
@@ -45,10 +58,11 @@ impl Shipment {
         }
         let mut tree = Tree::default();
         let mut blobs = BTreeMap::new();
-        let mut hashes = hash_all(&files);
+        let mut hashes = hash_all(&files, known);
         for (name, file) in files {
             let entry = match file {
                 SlugFile::Link(target) => TreeEntry::Link(target),
+                SlugFile::OnNode(entry) => entry,
                 SlugFile::File { path, is_executable } => {
                     let hashed = hashes.remove(&name).expect("each file was hashed");
                     let (content, length) =
@@ -69,7 +83,12 @@ impl Shipment {
     }
 
     /// Returns the id of the tree. The node asks for the index, then for pages, then for files.
-    pub(super) async fn send(mut self, client: &Client, app: &Name) -> Result<Digest, Failure> {
+    pub(super) async fn send(
+        mut self,
+        client: &Client,
+        app: &Name,
+        compression: Compression,
+    ) -> Result<Digest, Failure> {
         let all = self.blobs.values().map(Blob::length).sum();
         let mut sent = 0;
         loop {
@@ -82,14 +101,12 @@ impl Shipment {
             let batch = batch
                 .ok_or_else(|| Failure::failed("the node has lost files that were sent: run `regrow deploy` again"))?;
             let bytes = batch.iter().map(|(_, blob)| blob.length()).sum();
-            let mut done = 0;
-            let mut progress = Progress::new();
             if bytes > ANNOUNCED_BYTES {
                 say(format!("Sending {}.", size(bytes)));
             }
-            let archive = pipe::stream(move |to| write(&batch, to)).inspect_ok(move |chunk| {
-                done += chunk.len() as u64;
-                progress.at(done, bytes, &size(done));
+            let archive = pipe::stream(move |to| {
+                compression
+                    .write(to, |to| write(&batch, WithProgress { to, done: 0, all: bytes, progress: Progress::new() }))
             });
             client.upload(&format!("/api/apps/{app}/files"), archive).await?;
             sent += bytes;
@@ -113,6 +130,19 @@ impl Shipment {
     }
 }
 
+impl<W: Write> Write for WithProgress<W> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let count = self.to.write(bytes)?;
+        self.done += count as u64;
+        self.progress.at(self.done, self.all, &size(self.done));
+        Ok(count)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.to.flush()
+    }
+}
+
 impl Blob {
     fn length(&self) -> u64 {
         match self {
@@ -123,26 +153,18 @@ impl Blob {
 }
 
 /// The digest and length of each regular file. On all cores, because this is most of the command's work when little has changed.
-fn hash_all(files: &BTreeMap<String, SlugFile>) -> BTreeMap<String, io::Result<(Digest, u64)>> {
+fn hash_all(files: &BTreeMap<String, SlugFile>, known: &KnownHashes) -> BTreeMap<String, io::Result<(Digest, u64)>> {
     let queue = Mutex::new(files.iter().filter_map(|(name, file)| match file {
         SlugFile::File { path, .. } => Some((name, path)),
-        SlugFile::Link(_) => None,
+        SlugFile::Link(_) | SlugFile::OnNode(_) => None,
     }));
     let next = || queue.lock().unwrap_or_else(PoisonError::into_inner).next();
-    let work = || std::iter::from_fn(next).map(|(name, path)| (name.clone(), hash(path))).collect::<Vec<_>>();
+    let work = || std::iter::from_fn(next).map(|(name, path)| (name.clone(), known.hash(path))).collect::<Vec<_>>();
     thread::scope(|scope| {
         let cores = thread::available_parallelism().map_or(1, usize::from);
         let workers: Vec<_> = (0..cores).map(|_| scope.spawn(work)).collect();
         workers.into_iter().flat_map(|worker| worker.join().expect("hashing does not panic")).collect()
     })
-}
-
-fn hash(path: &Path) -> io::Result<(Digest, u64)> {
-    let file = File::open(path)?;
-    match file.metadata()?.len() {
-        length @ 0..=UPLOAD_FILE_BYTES_MAX => Ok((Digest::copy(file, length, io::sink())?, length)),
-        _ => Err(io::Error::other(format!("it is larger than {}", size(UPLOAD_FILE_BYTES_MAX)))),
-    }
 }
 
 fn write(batch: &[(Digest, Blob)], to: impl Write) -> io::Result<()> {

@@ -8,6 +8,9 @@
 //!
 //! Blobs travel as a tar archive in which each has its digest as its name. All methods block.
 
+mod import;
+
+use super::compression::decompressed;
 use super::folder_list::entries;
 use crate::decide::manifest::{Index, Page};
 use crate::decide::retention::GRACE;
@@ -107,6 +110,16 @@ impl Blobs {
         Err(io::Error::new(io::ErrorKind::NotFound, format!("the file {blob} was damaged")))
     }
 
+    pub(crate) fn has(&self, blob: Digest) -> bool {
+        self.path(blob).exists()
+    }
+
+    /// Errors: as for [`Blobs::copy`].
+    pub(crate) fn open_verified(&self, blob: Digest) -> io::Result<File> {
+        self.copy(blob, io::sink())?;
+        File::open(self.path(blob))
+    }
+
     /// The bytes of a blob.
     pub fn read(&self, blob: Digest, bytes_max: usize) -> io::Result<Vec<u8>> {
         if self.path(blob).metadata()?.len() > bytes_max as u64 {
@@ -141,7 +154,7 @@ impl Blobs {
     /// Errors: `InvalidData`, the sender's fault.
     pub(crate) fn receive(&self, from: impl Read) -> io::Result<usize> {
         let incoming = tempfile::tempdir_in(self.create("incoming")?)?;
-        let mut archive = tar::Archive::new(from);
+        let mut archive = tar::Archive::new(decompressed(from)?);
         let mut unsynced = BTreeSet::new();
         let mut bytes = 0;
         let mut count = 0;

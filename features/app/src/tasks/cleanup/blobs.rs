@@ -35,7 +35,7 @@ pub(super) async fn clean(
     let removals = if apps.iter().any(is_gone) { removals(context).await? } else { BTreeMap::new() };
     let mut result = Ok(());
     // A build writes its blobs from another process.
-    for app in apps.into_iter().filter(|app| !needs.building.contains(app)) {
+    for app in apps.into_iter().filter(|app| !needs.building.contains(app) && !context.builds.needs_files_of(app)) {
         // A worker gets no events, and can fetch all files again.
         let by_events = removals.get(&app).map(|at| *at + REMOVAL_LAG);
         let removed_at = if context.agent.is_worker() { Some(needs.at) } else { by_events };

@@ -6,6 +6,7 @@
 //! incomplete. A round that finds nothing to remove reads no list of files.
 
 mod blobs;
+mod builds;
 mod docker;
 mod git;
 mod mounts;
@@ -90,6 +91,7 @@ async fn round(context: &Arc<Context>, done: &mut EarlierRounds) -> Result<(), C
         git::clean(context, &needs, &mut done.git_deploys).await,
         blobs::clean(context, &needs, &mut done.swept).await,
         trees::clean(context, &needs, &mut done.images).await,
+        builds::clean(context, &needs).await,
     ];
     results.into_iter().collect()
 }

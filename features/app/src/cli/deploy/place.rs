@@ -1,0 +1,104 @@
+//! Where an app is built.
+
+use super::app_folder::AppFolder;
+use super::diff::plain_lines;
+use crate::api::builds::{BuildEvent, BuilderFacts, NODE_ROUTES};
+use crate::api::node_builds::InstallScope;
+use regrow_client::confirm::{can_ask, confirm};
+use regrow_client::connection::Client;
+use regrow_client::exit::{Failure, plain, say};
+use regrow_model::Name;
+use regrow_model::app::Rules;
+use regrow_model::spec::{BuildPlace, Provider, Spec};
+use std::collections::BTreeMap;
+
+/// Variables that name a source of dependencies, each with the manifests that it is for.
+const SOURCE_VARIABLES: [(&str, &[&str]); 5] = [
+    ("PIP_INDEX_URL", PYTHON),
+    ("PIP_EXTRA_INDEX_URL", PYTHON),
+    ("PIP_FIND_LINKS", PYTHON),
+    ("NPM_CONFIG_REGISTRY", &["package.json"]),
+    ("npm_config_registry", &["package.json"]),
+];
+const PYTHON: &[&str] = &["requirements.txt", "pyproject.toml"];
+
+/// The place that a flag or the spec names.
+pub(super) fn asked(folder: &AppFolder<'_>) -> Option<BuildPlace> {
+    folder.flags.build.or_else(|| folder.written_spec()?.builder.place)
+}
+
+/// The place for its processes. `was_on_server`: the nodes have built its current release.
+pub(super) fn of_processes(folder: &AppFolder<'_>, rules: Rules, was_on_server: bool) -> Result<BuildPlace, Failure> {
+    let flags = folder.flags;
+    let is_default =
+        rules.server_builds || was_on_server || folder.written_spec().is_some_and(|spec| !spec.packages.is_empty());
+    match asked(folder) {
+        Some(BuildPlace::Server) if flags.runtime.is_some() => {
+            Err(Failure::usage("`--runtime` is for `--build local`"))
+        }
+        Some(place) => Ok(place),
+        None if !is_default || flags.runtime.is_some() => Ok(BuildPlace::Local),
+        None if folder.needs_server_build() => Ok(BuildPlace::Server),
+        None if flags.no_install => Ok(BuildPlace::Local),
+        None if let Some(group) = folder.written_spec().and_then(|spec| without_sandbox(spec, rules)) => {
+            say(format!(
+                "group/{group} has no sandbox, so the app is built on this machine, and uses the nodes' own interpreters."
+            ));
+            Ok(BuildPlace::Local)
+        }
+        None => Ok(BuildPlace::Server),
+    }
+}
+
+/// Whether the dependencies come from a source that only this machine has. A node would take the same names from the public
+/// index, where they can be anybody's. `is_of_app`: whether the app has a variable of this name itself.
+pub(super) fn needs_this_machine(folder: &AppFolder<'_>, may_move: bool, is_of_app: impl Fn(&str) -> bool) -> bool {
+    let is_used = |(name, manifests): &(&str, &[&str])| {
+        !is_of_app(name) && manifests.iter().any(|file| folder.path.join(file).exists())
+    };
+    for (name, _) in SOURCE_VARIABLES.into_iter().filter(is_used) {
+        let Some(source) = std::env::var(name).ok().filter(|source| !source.is_empty()) else { continue };
+        let is_local =
+            !source.starts_with("http") || ["localhost", "127.0.0.1", "[::1]"].iter().any(|host| source.contains(host));
+        if is_local && may_move {
+            say(format!(
+                "{name} names a source on this machine, so the app is built here, and uses the nodes' own interpreters."
+            ));
+            return true;
+        }
+        say(format!(
+            "warning: the build does not get this shell's {name}; if it needs that source, give the app this variable"
+        ));
+    }
+    false
+}
+
+/// The place for its images.
+pub(super) fn of_images(folder: &AppFolder<'_>, rules: Rules, builder: BuilderFacts) -> BuildPlace {
+    let is_on_server = rules.server_builds && builder.has_docker && builder.may_build_images;
+    asked(folder).unwrap_or(if is_on_server { BuildPlace::Server } else { BuildPlace::Local })
+}
+
+/// Installs Docker on all nodes if `is_wanted`, or if the user agrees. Returns whether it has.
+pub(super) async fn offer_docker(client: &Client, is_wanted: bool) -> Result<bool, Failure> {
+    const QUESTION: &str = "The app needs Docker. Install the distribution's package on all nodes that lack it?";
+    let is_agreed = is_wanted || can_ask() && confirm(QUESTION).is_ok();
+    if !is_agreed {
+        say("The nodes seem to have no Docker. `--install-docker` installs it.");
+        return Ok(false);
+    }
+    say("Installing Docker.");
+    let show = |lines: String| say(plain_lines(lines.trim_end()));
+    let problems: BTreeMap<Name, String> =
+        BuildEvent::follow(client, &format!("{NODE_ROUTES}/docker"), &InstallScope::Cluster, show).await?;
+    if problems.is_empty() {
+        return Ok(true);
+    }
+    let lines = String::from_iter(problems.iter().map(|(node, why)| format!("\n  node/{node}: {}", plain(why))));
+    Err(Failure::failed(format!("cannot install Docker, so nothing was deployed{lines}")))
+}
+
+fn without_sandbox(spec: &Spec, rules: Rules) -> Option<&Name> {
+    let mut processes = spec.groups.iter().filter(|(_, group)| group.provider == Provider::Process);
+    processes.find(|(_, group)| !group.sandbox.or(spec.sandbox).unwrap_or(rules.sandbox)).map(|(name, _)| name)
+}

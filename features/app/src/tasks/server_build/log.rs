@@ -1,0 +1,68 @@
+//! The output of a build, without the app's secrets.
+
+use regrow_node::secrets::Mask;
+use regrow_text::Secret;
+use std::sync::Arc;
+use tokio::sync::mpsc;
+
+/// Pieces of output that wait for a slow client. Further ones are dropped, so that the client never holds up the build.
+const QUEUED_MAX: usize = 1_024;
+/// The rest of a longer line is left out.
+const LINE_BYTES_MAX: usize = 16 << 10;
+
+#[derive(Clone)]
+pub(crate) struct BuildLog {
+    sender: mpsc::Sender<String>,
+    mask: Arc<Mask>,
+}
+
+/// Joins the pieces of a program's output to whole lines, because a secret can be in two pieces.
+#[derive(Default)]
+pub(super) struct LineBuffer(Vec<u8>);
+
+impl BuildLog {
+    /// The receiver gets whole lines with their ends.
+    pub(crate) fn channel() -> (BuildLog, mpsc::Receiver<String>) {
+        let (sender, lines) = mpsc::channel(QUEUED_MAX);
+        (BuildLog { sender, mask: Arc::new(Mask::new([])) }, lines)
+    }
+
+    pub(super) fn masking(&self, secrets: &[String]) -> BuildLog {
+        let secrets = Vec::from_iter(secrets.iter().cloned().map(Secret::new));
+        BuildLog { sender: self.sender.clone(), mask: Arc::new(Mask::new(&secrets)) }
+    }
+
+    pub(super) fn say(&self, line: impl std::fmt::Display) {
+        self.write(format!("{line}\n"));
+    }
+
+    pub(super) fn write(&self, lines: String) {
+        if !lines.is_empty() {
+            let _ = self.sender.try_send(lines);
+        }
+    }
+
+    /// The lines that `bytes` complete, masked and indented.
+    pub(super) fn lines(&self, LineBuffer(line): &mut LineBuffer, bytes: &[u8]) -> String {
+        let mut lines = String::new();
+        for piece in bytes.split_inclusive(|byte| matches!(byte, b'\n' | b'\r')) {
+            line.extend(piece.iter().take(LINE_BYTES_MAX - line.len()));
+            if !matches!(piece.last(), Some(b'\n' | b'\r')) {
+                break;
+            }
+            let text = String::from_utf8_lossy(line).into_owned();
+            let masked = self.mask.look(text.as_bytes()).masked(text, line.len() == LINE_BYTES_MAX);
+            if !masked.trim_end().is_empty() {
+                lines.extend(["    ", masked.trim_end(), "\n"]);
+            }
+            line.clear();
+        }
+        lines
+    }
+}
+
+/// Appends to a text of which only the end is kept.
+pub(super) fn keep_tail(tail: &mut String, text: &str, bytes_max: usize) {
+    tail.push_str(text);
+    tail.drain(..tail.ceil_char_boundary(tail.len().saturating_sub(bytes_max)));
+}
