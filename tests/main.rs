@@ -8,6 +8,7 @@
 mod access;
 mod agent;
 mod apps;
+mod builds;
 mod chat;
 mod cluster;
 mod confd;

@@ -1,0 +1,69 @@
+//! Builds on the nodes. Each script says at its top what it shows.
+
+use crate::support::needs::{DOCKER, SCRIPT};
+use crate::support::script::run;
+use regrow_testing::{installed, needs};
+
+#[test]
+fn a_failed_build_changes_nothing() {
+    needs!(SCRIPT, "iptables");
+    run("builds/failures.sh", 1, &[], &[]);
+}
+
+#[test]
+fn a_commit_is_built_for_each_architecture() {
+    needs!(SCRIPT, "git", "iptables", "linux32");
+    run("builds/architectures.sh", 2, &[], &[]);
+}
+
+#[test]
+fn a_node_builds_the_images_of_a_compose_file() {
+    needs!(SCRIPT, DOCKER, "busybox", "haproxy", "iptables");
+    run("builds/images.sh", 1, &[], &[]);
+}
+
+#[test]
+fn a_folder_of_html_is_served() {
+    needs!(SCRIPT, Installed("channel"), "haproxy", "iptables");
+    with_mirrors("builds/frameworks.sh", "channel", "static_site");
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn a_runtime_is_fetched_shared_kept_and_removed() {
+        needs!(SCRIPT, Installed("large-channel"), Installed("build-wheels"), "haproxy", "iptables");
+        with_mirrors("builds/python.sh", "large-channel", "");
+    }
+
+    #[test]
+    fn django_and_fastapi_run_on_two_versions_of_python() {
+        needs!(SCRIPT, Installed("large-channel"), Installed("build-wheels"), "haproxy", "iptables", "sqlite3");
+        with_mirrors("builds/frameworks.sh", "large-channel", "python_apps");
+    }
+
+    #[test]
+    fn express_vite_and_next_run() {
+        needs!(SCRIPT, Installed("large-channel"), Installed("build-npm"), "haproxy", "iptables");
+        with_mirrors("builds/frameworks.sh", "large-channel", "node_apps");
+    }
+
+    #[test]
+    fn php_sinatra_and_go_run() {
+        needs!(SCRIPT, Installed("large-channel"), "haproxy", "iptables", "ruby");
+        with_mirrors("builds/frameworks.sh", "large-channel", "other_apps");
+    }
+
+    #[test]
+    fn a_package_has_its_runtime() {
+        needs!(SCRIPT, Installed("large-channel"), Installed("build-wheels"), "bwrap", "dpkg-deb");
+        with_mirrors("builds/package.sh", "large-channel", "");
+    }
+}
+
+fn with_mirrors(script: &str, channel: &str, languages: &str) {
+    let [channel, wheels, npm] = [channel, "build-wheels", "build-npm"].map(installed);
+    let folders = [("CHANNEL", channel.as_os_str()), ("WHEELS", wheels.as_os_str()), ("NPM_CACHE", npm.as_os_str())];
+    run(script, 3, &[], &[&folders[..], &[("LANGUAGES", languages.as_ref())]].concat());
+}
