@@ -46,6 +46,11 @@ impl Usage {
         self.words.contains(program)
     }
 
+    /// Whether a command is one of the PHP servers that only Heroku has.
+    pub(crate) fn has_heroku_php(&self) -> bool {
+        self.words.iter().any(|word| word.contains("heroku-php-"))
+    }
+
     pub(crate) fn names_any(&self, programs: &[&str]) -> bool {
         programs.iter().any(|program| self.names(program))
     }

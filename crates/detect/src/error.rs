@@ -15,6 +15,10 @@ pub enum DetectError {
     NoRequirements,
     #[error("this workspace has several apps: {0}\n  deploy each one from its own folder")]
     SeveralApps(String),
+    #[error(
+        "only Heroku has its PHP servers\n  write `regrow-php FOLDER` in place of that command; it reads no .htaccess"
+    )]
+    HerokuPhp,
     #[error("cannot read {file}: {why}")]
     Unreadable { file: String, why: String },
     #[error("{file} asks for {package} {text:?}, which is no version\n  write a number, or a range such as `>=3.1 <4`")]

@@ -13,9 +13,10 @@ pub(crate) const PHP_SERVER: &str = "regrow-php";
 
 /// The launcher is the same for all apps, because a change of it restarts their databases too. It reads this file.
 const SETTINGS: &str = ".regrow-env";
-const PROGRAMS: [(&str, &str); 4] = [
+const PROGRAMS: [(&str, &str); 5] = [
     (STATIC_SERVER, include_str!("scripts/static.sh")),
     (PHP_SERVER, include_str!("scripts/php.sh")),
+    ("regrow-venv-run", include_str!("scripts/venv_run.sh")),
     ("regrow-nginx", include_str!("scripts/nginx.sh")),
     ("regrow_django.py", include_str!("scripts/regrow_django.py")),
 ];

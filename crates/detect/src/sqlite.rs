@@ -23,6 +23,16 @@ pub fn kept_paths(source: &Source<'_>, found: &[&str]) -> Vec<String> {
     paths.flat_map(|path| if path.contains('/') { vec![path] } else { places_of(source, path) }).collect()
 }
 
+/// The folder for uploads in Django's settings. A fresh clone does not have it yet.
+pub fn upload_folder(source: &Source<'_>) -> Option<String> {
+    let script = python::manage_script(source)?;
+    let mut settings = source.find(|name| name.ends_with(".py")).into_iter().filter(|path| path.contains("settings"));
+    let folder = settings.find_map(|path| {
+        capture(r#"^MEDIA_ROOT *=[^"'\n]*BASE_DIR[ ,/]+["']([\w/-]+)["']\)?\s*$"#, &source.code(path))
+    })?;
+    join(folder_of(script), &folder)
+}
+
 /// The developer's own files are those of the environment `development`.
 fn of_rails(source: &Source<'_>) -> Option<String> {
     let path = capture(r"^[^#\n]*database: *([\w/]*production\.sqlite3)", &source.code("config/database.yml"))?;

@@ -13,11 +13,20 @@ pub struct Start {
     pub migration: Option<String>,
     /// Whether it seems to listen on `PORT`.
     pub is_web: bool,
+    /// A warning for its first deploy.
+    pub advice: Option<&'static str>,
 }
 
 impl Start {
     pub(crate) fn web(framework: &'static str, evidence: impl Into<String>, command: impl Into<String>) -> Start {
-        Start { framework, evidence: evidence.into(), command: command.into(), migration: None, is_web: true }
+        Start {
+            framework,
+            evidence: evidence.into(),
+            command: command.into(),
+            migration: None,
+            is_web: true,
+            advice: None,
+        }
     }
 
     /// The same with its commands in a folder of the app; the empty path is the top.

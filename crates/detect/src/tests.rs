@@ -43,6 +43,12 @@ fn frameworks_get_their_commands_and_runtimes() {
             " app.main:api",
             "python",
         ),
+        (
+            "requirements.txt: flask + src/__init__.py + src/db.py + src/app.py: import db\na = Flask(a)",
+            "Flask",
+            "cd ./src",
+            "python",
+        ),
         ("server.py + index.html", "Python", "python3 server.py", "python"),
         (&node("express", "app.js"), "Express", "node app.js", "nodejs"),
         (&node("next", "app/page.js + next.config.js: // output: 'export'"), "Next.js", "next start", "nodejs"),
@@ -76,6 +82,7 @@ fn frameworks_get_their_commands_and_runtimes() {
 #[test]
 fn an_unclear_folder_names_the_change_and_is_never_published_as_a_site() {
     for (folder, expected) in [
+        ("requirements.txt: flask + blog.py: def create_app(name):", "`web: gunicorn MODULE:app`"),
         ("notes.txt", "write a Procfile"),
         ("index.html + secrets.py", "write a Procfile"),
         ("index.html + requirements.txt: tornado", "`web: gunicorn MODULE:app`"),

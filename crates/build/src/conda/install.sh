@@ -6,8 +6,8 @@ shift 3
 mkdir -p "$prefix/conda-meta"
 : >"$prefix/conda-meta/history"
 # The downloads are inside the prefix, so that their files are linked and not copied, and no installation trusts another's.
-HOME=$prefix/.downloads "$installer" install --yes --quiet --no-rc --no-pyc --root-prefix "$prefix/.downloads" --prefix "$prefix" \
-    --override-channels --channel "$channel" "$@"
+HOME=$prefix/.downloads "$installer" install --yes --no-rc --no-pyc --root-prefix "$prefix/.downloads" --prefix "$prefix" \
+    --override-channels --channel "$channel" "$@" >/dev/null
 cd "$prefix"
 rm -rf .downloads share/doc share/info share/man
 # No app may write here, so each would compile Python's own library at every start.

@@ -44,12 +44,21 @@ pub(super) fn start(source: &Source<'_>) -> Detected {
     let command = format!("{PHP_SERVER} ./{root}");
     if source.has("artisan") {
         let migration = Some("php artisan migrate --force".to_owned());
-        return Ok(Some(Start { migration, ..Start::web("Laravel", "artisan", command) }));
+        let advice = Some(
+            "Laravel needs the variable APP_KEY: put the output of `php artisan key:generate --show` into an --env-file",
+        );
+        return Ok(Some(Start { migration, advice, ..Start::web("Laravel", "artisan", command) }));
     }
-    Ok(Some(Start::web("PHP", evidence, command)))
+    let has_sessions =
+        source.find(|name| name.ends_with(".php")).iter().any(|path| source.code(path).contains("session_start"));
+    let advice = has_sessions.then_some("PHP keeps sessions in files, which neither nodes nor releases share: keep them in a database, or run `regrow scale web=1`");
+    Ok(Some(Start { advice, ..Start::web("PHP", evidence, command) }))
 }
 
 pub(super) fn plan(source: &Source<'_>, usage: &Usage, plan: &mut BuildPlan) -> Result<(), DetectError> {
+    if usage.has_heroku_php() {
+        return Err(DetectError::HerokuPhp);
+    }
     if !usage.names_any(&["php", PHP_SERVER]) {
         return Ok(());
     }

@@ -18,6 +18,8 @@ const SCRIPTS: [&str; 4] = ["app.rb", "server.rb", "main.rb", "web.rb"];
 const LIBRARIES: [(&str, &str); 4] =
     [("pg", "libpq"), ("mysql2", "mariadb-connector-c"), ("ruby-vips", "libvips"), ("execjs", "nodejs")];
 const ASSET_PIPELINES: [&str; 3] = ["propshaft", "sprockets-rails", "vite_rails"];
+/// Bundler refuses any other patch release than the declared one, and conda-forge has only some.
+const ACCEPT_PATCH_RELEASE: &str = "sed -i '/^ruby[ (]/d' Gemfile";
 const BIND: &str = r#"-o "$ADDRESS" -p "$PORT""#;
 
 /// The text of `Gemfile` and its lock.
@@ -31,7 +33,8 @@ pub(super) fn start(source: &Source<'_>) -> Detected {
     if source.has("config/application.rb") {
         let migration = source.has("config/database.yml").then(|| "bundle exec rails db:migrate".to_owned());
         let command = r#"bundle exec rails server -b "$ADDRESS" -p "$PORT" --pid /run/rails.pid"#;
-        return Ok(Some(Start { migration, ..Start::web("Rails", "config/application.rb", command) }));
+        let advice = Some("Rails needs the variable RAILS_MASTER_KEY or SECRET_KEY_BASE: put one into an --env-file");
+        return Ok(Some(Start { migration, advice, ..Start::web("Rails", "config/application.rb", command) }));
     }
     if source.has("config.ru") {
         let server =
@@ -91,6 +94,10 @@ pub(super) fn plan(source: &Source<'_>, usage: &Usage, plan: &mut BuildPlan) -> 
 }
 
 fn install(source: &Source<'_>, bundle: &Bundle, plan: &mut BuildPlan) {
+    if regex(r"^ruby[ (]").is_match(&bundle.0) {
+        plan.install.run(ACCEPT_PATCH_RELEASE);
+        plan.build.run(ACCEPT_PATCH_RELEASE);
+    }
     let cached = Vec::from_iter(source.paths().filter(|path| path.starts_with("vendor/cache/")));
     plan.install.run(if cached.is_empty() { "bundle install" } else { "bundle install --local || bundle install" });
     plan.install_inputs.add(cached.into_iter().chain(["Gemfile", "Gemfile.lock", ".ruby-version", ".tool-versions"]));

@@ -25,7 +25,9 @@ pub(super) fn start(source: &Source<'_>) -> Option<Start> {
     }
     let is_of_server = |path: &str| !path.contains('/') && SERVER_ENDINGS.iter().any(|ending| path.ends_with(ending));
     let index = source.first_of(&INDEX_FILES).filter(|_| !source.paths().any(is_of_server))?;
-    Some(serving("a static site", index, folder_of(index)))
+    let advice = (index == "index.html")
+        .then_some("all files of the folder but dot files become public: name others in .regrowignore");
+    Some(Start { advice, ..serving("a static site", index, folder_of(index)) })
 }
 
 pub(super) fn serving(framework: &'static str, evidence: impl Into<String>, folder: &str) -> Start {

@@ -4,6 +4,7 @@ set -eu
 cat >/run/php/regrow.ini <<END
 display_errors = Off
 log_errors = On
+output_buffering = 4096
 expose_php = Off
 cgi.fix_pathinfo = 0
 upload_max_filesize = 100M

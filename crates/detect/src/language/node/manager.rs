@@ -58,7 +58,8 @@ impl Manager {
             "yarn" => "yarn install --production=false --ignore-engines --non-interactive",
             "pnpm" => r#"NODE_ENV=development pnpm install --store-dir "$XDG_CACHE_HOME/pnpm""#,
             "bun" => "NODE_ENV=development bun install",
-            _ => "npm install --include=dev --no-save",
+            // Before version 7, npm accepted conflicts between peer dependencies.
+            _ => "npm install --include=dev --no-save || npm install --include=dev --no-save --legacy-peer-deps",
         }
     }
 

@@ -32,6 +32,11 @@ impl<'a> Manifest<'a> {
         self.json["dependencies"][name].is_string() || self.json["devDependencies"][name].is_string()
     }
 
+    pub(super) fn major_version_of(&self, name: &str) -> Option<u32> {
+        let range = self.json["dependencies"][name].as_str().or(self.json["devDependencies"][name].as_str())?;
+        range.trim_start_matches(['^', '~']).split('.').next()?.parse().ok()
+    }
+
     pub(super) fn node_version(&self) -> Option<&str> {
         self.json["volta"]["node"].as_str().or(self.json["engines"]["node"].as_str())
     }

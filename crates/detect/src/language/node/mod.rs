@@ -3,9 +3,10 @@
 mod frameworks;
 mod manager;
 mod manifest;
+mod start;
 mod workspace;
 
-pub(super) use frameworks::start;
+pub(super) use start::start;
 pub use workspace::is_workspace_member;
 
 use crate::commands::Usage;
@@ -42,7 +43,12 @@ pub(super) fn plan(source: &Source<'_>, usage: &Usage, plan: &mut BuildPlan) -> 
     let declared = [app, &top]
         .into_iter()
         .find_map(|manifest| Declared::in_file(&manifest.path("package.json"), manifest.node_version()));
-    let node = NODE.package(source, declared)?;
+    // webpack 4 needs a hash function that later versions of Node refuse.
+    let has_old_webpack = ["react-scripts", "@vue/cli-service", "webpack"]
+        .iter()
+        .any(|name| app.major_version_of(name).is_some_and(|major| major < 5));
+    let runtime = if has_old_webpack && usage.is_static { Runtime { default_series: &[16], ..NODE } } else { NODE };
+    let node = runtime.package(source, declared)?;
     if usage.is_static {
         plan.install.add_tool(node.clone());
         plan.build.add_tool(node);
@@ -73,6 +79,10 @@ fn export_variables(app: &Manifest<'_>, plan: &mut BuildPlan) {
     plan.export(r#"npm_package_config_node_gyp_nodedir="$(realpath -m "$(command -v node)/../..")""#);
     // npm passes signals to a script's shell. Unlike dash, bash makes way for the server.
     plan.export("npm_config_script_shell=bash YARN_ENABLE_GLOBAL_CACHE=false pnpm_config_verify_deps_before_run=false");
+    if app.depends_on("react-scripts") {
+        // Its `homepage` is often a folder of another host.
+        plan.export(r#"PUBLIC_URL="${PUBLIC_URL:-/}""#);
+    }
     if app.depends_on(frameworks::SVELTE_AUTO_ADAPTER) {
         // This is the platform for which that adapter builds a Node server.
         plan.export("GCP_BUILDPACKS=1");

@@ -92,7 +92,7 @@ fn of_app_object(source: &Source<'_>, framework: &'static str, calls: &str, serv
     let (path, name, flag) = match search(format!(r"^(\w+)(?:[:,][\w ,.]*)? *= *(?:\w+\.)?(?:{calls}|{FACTORY})\(")) {
         Some((path, variable)) => (path, variable, ""),
         None => {
-            let (path, function) = search(format!(r"^def ({FACTORY})\("))?;
+            let (path, function) = search(format!(r"^def ({FACTORY})\(\s*(?:[)*]|[^,)]*=)"))?;
             if server == UVICORN { (path, function, " --factory") } else { (path, format!("{function}()"), "") }
         }
     };
@@ -106,7 +106,14 @@ fn import_root<'a>(source: &Source<'_>, path: &'a str) -> (&'a str, &'a str) {
     let Some((top, inside)) = path.split_once('/') else { return ("", path) };
     let code = source.code(path);
     let imports_by_top = code.contains(&format!("from {top}")) || code.contains("from .") && !inside.contains('/');
-    if imports_by_top || source.has(&path_in(top, "__init__.py")) { ("", path) } else { (top, inside) }
+    let imports_sibling = regex(r"^(?:from|import) (\w+)")
+        .captures_iter(&code)
+        .any(|found| source.has(&format!("{top}/{}.py", &found[1])));
+    if imports_by_top || source.has(&path_in(top, "__init__.py")) && !imports_sibling {
+        ("", path)
+    } else {
+        (top, inside)
+    }
 }
 
 fn module_name(path: &str) -> String {

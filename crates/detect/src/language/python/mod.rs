@@ -12,6 +12,7 @@ use crate::source::{file_name, folder_of};
 use crate::start::in_folder;
 use crate::version::Runtime;
 use crate::{BuildPlan, DetectError, InstallInputs, Package, Source, Step};
+use project::Manager;
 
 const PYTHON: Runtime = Runtime {
     package: "python",
@@ -74,6 +75,17 @@ pub(super) fn plan(source: &Source<'_>, usage: &Usage, plan: &mut BuildPlan) -> 
     // This leaves a server that the app has installed at its version.
     for (_, server) in SERVERS.iter().filter(|(word, _)| usage.names(word)) {
         plan.install.run(format!("uv pip install --quiet {server}"));
+    }
+    // Many older libraries import `pkg_resources`, which later versions lack.
+    if matches!(manager, Manager::Pip(_)) && !project.depends_on("setuptools") {
+        plan.install.steps.push(Step {
+            command: "! grep -rqsE --include='*.py' '^(import|from) pkg_resources' .venv/lib || uv pip install --quiet 'setuptools<81'".to_owned(),
+            warning: Some("a dependency imports `pkg_resources`, which is not installed".to_owned()),
+        });
+    }
+    for runner in ["poetry", "pipenv", "pdm"].into_iter().filter(|runner| usage.names(runner)) {
+        plan.install
+            .run(format!("[ -e .venv/bin/{runner} ] || ln -s ../../.regrow-bin/regrow-venv-run .venv/bin/{runner}"));
     }
     add_build(source, usage, &project, plan);
     Ok(())
