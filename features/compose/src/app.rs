@@ -24,10 +24,12 @@ pub struct App<'a> {
     pub domains: Vec<(Option<String>, Domain)>,
     /// The domains that it has now, by group.
     pub current_domains: BTreeMap<String, Vec<Domain>>,
-    /// These groups stay if no profile is named, so that a forgotten flag removes no service.
+    /// The groups that it has now. In edition 2 they stay if no profile is named, so that a forgotten flag removes no service.
     pub current_groups: BTreeSet<String>,
     /// The files that override the first.
     pub overrides: Vec<&'a str>,
+    /// The paths in its folder that have its data now.
+    pub current_data: Vec<String>,
     /// The paths of the files in its release.
     pub shipped: BTreeSet<String>,
     /// Edition 2: `restart: on-failure` and `pull_policy: always` have their effect, and a proxy comes before the service `web`.
@@ -61,7 +63,7 @@ pub(crate) fn complete(project: &Project<'_>, app: &App<'_>, spec: &mut Value) -
     }
     for (name, service) in &project.services {
         let group = &mut spec["groups"][name];
-        crate::app_mounts::adapt(app, service, group);
+        crate::app_mounts::adapt(project, app, service, group);
         let port = sites.get(name).map(|site| site.port);
         if let Some(port) = port {
             if let Some(ports) = service.get("ports").filter(|_| published(group).any(|other| other != port)) {

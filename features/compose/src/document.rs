@@ -146,7 +146,8 @@ fn services<'a>(
     for (key, service) in root.names("services") {
         let profiles = service.names("profiles");
         let name: String = prefix.chars().chain(slug(key).chars()).take(GROUP_NAME_LENGTH_MAX).collect();
-        let stays = active.is_empty() && app.is_some_and(|(_, app)| app.current_groups.contains(&name));
+        let stays =
+            active.is_empty() && app.is_some_and(|(_, app)| app.follows_policies && app.current_groups.contains(&name));
         if !profiles.is_empty()
             && !stays
             && !active.contains(&"*")

@@ -9,6 +9,8 @@
 
 mod app;
 mod app_mounts;
+#[cfg(test)]
+mod app_tests;
 mod command;
 mod copy;
 mod document;

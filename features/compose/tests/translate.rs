@@ -146,7 +146,9 @@ fn errors() {
     for (keys, expected) in [
         ("user: [", "not valid YAML"),
         ("image: b", "the key `image` twice"),
-        ("ports: !reset []", "line 4: tags"),
+        ("ports: !other []", "the only tags"),
+        ("extends: a", "leads in a circle"),
+        ("extends: b", "does not exist"),
         ("user: ${EMPTY:?set it}", "services.a.user: the variable `EMPTY` needs a value: set it"),
         ("user: ${V", "is not valid"),
         ("user: ${Vü}", "is not valid"),
@@ -212,7 +214,7 @@ fn an_app_has_its_images_built_and_its_passwords_in_secrets() {
     assert_eq!(spec["routes"]["myshop-api"]["domain"], json!(domains));
 
     for (service, expected) in [
-        ("build: {context: ., target: test}", "only the `Dockerfile`"),
+        ("build: {context: ., ssh: [default]}", "this is not built"),
         ("build: ../other", "in the app's folder"),
         ("build: 'https://git.example/a.git'", "in the app's folder"),
         ("image: a, command: 'serve --auth ${PASSWORD}'", "a password would show"),
