@@ -216,7 +216,8 @@ pub fn running(view: &View, app: &Name, this_node: Name) -> AppDetails {
         found.settings.is_released = deploy.state.current.is_some();
         found.build = deploy.settings().build;
         let shared = deploy.wanted.shared("");
-        let data = groups.iter().flat_map(|(_, group)| &group.spec.data);
+        let mounted = groups.iter().flat_map(|(_, group)| &group.spec.volumes).map(|volume| &volume.source);
+        let data = groups.iter().flat_map(|(_, group)| &group.spec.data).chain(mounted);
         found.settings.data = data.filter_map(|path| path.strip_prefix(&shared)).map(str::to_owned).collect();
         found.settings.has_database_url =
             found.variables.contains(DATABASE_URL) || deploy.wanted.spec.environment.contains_key(DATABASE_URL);

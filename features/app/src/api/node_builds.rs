@@ -43,8 +43,10 @@ async fn run(State(backend): State<Backend>, Path(app): Path<String>, body: Byte
 
 /// Its result has the problem of each node that is still without Docker.
 async fn install_docker(State(backend): State<Backend>, body: Bytes) -> Result<Body, Refusal> {
-    let urls = match read(body)? {
-        InstallScope::Cluster => backend.agent.report(|snapshot| urls_of_nodes(&snapshot.view)).await?,
+    let urls_of_nodes =
+        |view: &View| view.nodes.keys().map(|node| (node.clone(), other_agents::url(view, node))).collect();
+    let urls: BTreeMap<Name, _> = match read(body)? {
+        InstallScope::Cluster => backend.agent.report(move |snapshot| urls_of_nodes(&snapshot.view)).await?,
         InstallScope::Node => [(backend.agent.node.clone(), Ok(String::new()))].into(),
     };
     Ok(BuildEvent::stream(|log| async move {
@@ -67,8 +69,4 @@ async fn install_on(client: Option<Client>, log: BuildLog) -> Result<(), AgentEr
         },
     };
     problem.map_or(Ok(()), |why| Err(AgentError::Refused(why)))
-}
-
-fn urls_of_nodes(view: &View) -> BTreeMap<Name, Result<String, String>> {
-    view.nodes.keys().map(|node| (node.clone(), other_agents::url(view, node))).collect()
 }

@@ -26,7 +26,12 @@ impl AppChoice {
         let here = app_here()
             .map_err(|failure| Failure::usage(format!("{failure}\n  `--app NAME` works without the spec")))?;
         let no_app = || Failure::usage("this folder has no app: add `--app NAME`; `regrow app ls` lists them");
-        of_folder(client, here.ok_or_else(no_app)?).await
+        let here = here.ok_or_else(no_app)?;
+        let is_guess = here.is_guess;
+        match of_folder(client, here).await {
+            Err(failure) if is_guess && failure.code == Code::NotFound => Err(no_app()),
+            found => found,
+        }
     }
 
     /// The same for a command that also works without an app.

@@ -40,7 +40,7 @@ pub struct Settings {
     /// It has a release.
     #[serde(default)]
     pub is_released: bool,
-    /// The `data` of its processes, as paths in its folder.
+    /// Its `data` and the mounts that it writes to, as paths in its folder.
     #[serde(default)]
     pub data: Vec<String>,
     /// It has the variable `DATABASE_URL`.

@@ -52,7 +52,8 @@ impl AppState<'_> {
             }));
         }
         if let Some((name, group)) = self.group_with_local_state() {
-            warnings.extend(self.local.iter().take(WARNINGS_MAX).map(|state| self.of_local(state, name, group)));
+            let unkept = self.local.iter().filter(|state| !state.is_kept_by(group));
+            warnings.extend(unkept.take(WARNINGS_MAX).map(|state| self.of_local(state, name, group)));
         }
         warnings
     }
@@ -79,7 +80,9 @@ impl AppState<'_> {
     fn group_with_local_state(&self) -> Option<(&Name, &Group)> {
         let groups = self.spec.groups.iter().filter(|(_, group)| !group.once);
         let with_code = groups.filter(|(_, group)| group.provider == Provider::Process || group.has_own_image());
-        let largest = with_code.max_by_key(|(_, group)| group.size).filter(|_| !self.has_data());
+        let is_chosen =
+            |group: &Group| self.has_data() && (self.source != SpecSource::Derived || group.data.is_empty());
+        let largest = with_code.max_by_key(|(_, group)| group.size).filter(|(_, group)| !is_chosen(group));
         largest.filter(|(_, group)| self.source == SpecSource::Derived || has_several(group))
     }
 
@@ -118,6 +121,14 @@ impl AppState<'_> {
                 )
             }
         }
+    }
+}
+
+impl LocalState {
+    fn is_kept_by(&self, group: &Group) -> bool {
+        let (LocalState::Sqlite(path) | LocalState::Uploads(path)) = self else { return false };
+        let path = Path::new(path.trim_start_matches("./"));
+        group.data.iter().any(|kept| path.starts_with(kept) || Path::new(kept).ends_with(path))
     }
 }
 

@@ -3,7 +3,7 @@
 use super::error::SourceError;
 use super::files::{follow, prefixes, secret_files};
 use regrow_control::apply::Resolved;
-use regrow_model::app::{Tree, TreeEntry, join};
+use regrow_model::app::{LayerKind, Tree, TreeEntry, join};
 use regrow_model::spec::{self, CheckKind, Provider};
 use regrow_model::{Definition, Digest, Ref};
 use std::collections::{BTreeMap, BTreeSet};
@@ -109,6 +109,10 @@ fn of_group(tree: &Tree, group: &spec::Group, paths: &mut BTreeSet<String>) -> R
                 group.command.iter().chain(group.text_variables().map(|(_, text)| text)),
             ));
             paths.extend(group.watch.is_none().then_some(directory));
+            // With `watch: []`, a database also keeps its runtime.
+            let runs_code = group.watch.as_ref().is_none_or(|watched| !watched.is_empty());
+            let layers = tree.under(LayerKind::FOLDER).next().filter(|_| runs_code && !paths.contains(""));
+            paths.extend(layers.map(|_| LayerKind::FOLDER.to_owned()));
             Ok(true)
         }
         (Provider::Docker, _) => {

@@ -57,10 +57,10 @@ impl BuildError {
             BuildError::Files(error) => error.is_retryable(),
             BuildError::Git { is_retryable, .. } => *is_retryable,
             BuildError::Agent(_) => true,
+            BuildError::OnServer { error, .. } => matches!(**error, ServerBuildError::Agent(_)),
             BuildError::Source(_)
             | BuildError::Release(_)
             | BuildError::OnNode { .. }
-            | BuildError::OnServer { .. }
             | BuildError::NoImage { .. }
             | BuildError::Ended(_) => false,
         }

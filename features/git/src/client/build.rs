@@ -61,7 +61,7 @@ impl BuildFolder {
             // A local build would run the branch's commands as the agent's user.
             let is_confined =
                 inputs.preview_privileges.as_ref().is_some_and(|allowed| !allowed.contains(&Privilege::Root));
-            command.args(is_confined.then_some("--build=server"));
+            command.args(is_confined.then_some("--confined"));
             blocking(move || unpack(&archive, &source)).await.map_err(failed)?;
             let id = run(&mut command, deploy.wanted.spec.timeout.0).await?;
             blocking(move || classified(&blobs, id, &committed)).await.map_err(GitError::Io)

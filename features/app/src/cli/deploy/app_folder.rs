@@ -176,7 +176,7 @@ impl<'a> AppFolder<'a> {
                 let text = default.of_dockerfile(
                     &image.exposed,
                     image.start_period.filter(|_| rules.start_checks),
-                    image.has_own_init,
+                    image.has_own_init && (rules.server_builds || !current.is_released),
                 );
                 let build = source
                     .build
@@ -257,7 +257,9 @@ impl<'a> AppFolder<'a> {
             && !current.is_released
             && !current.has_database_url
         {
-            kept_files::find(&slug.source_files()?, self.member())
+            let files = slug.source_files()?;
+            detection::warn_of_missing_migration(&files, processes);
+            kept_files::find(&files, self.member())
         } else {
             current.data.clone()
         };

@@ -18,6 +18,8 @@ pub(super) enum Values<'a> {
     Local(Option<&'a Path>),
     /// The cluster has them already.
     Stored,
+    /// The same for a preview, which may read no file outside its folder.
+    Confined,
 }
 
 /// Also prints the settings that are not carried over.
@@ -31,13 +33,20 @@ pub(super) fn translate(
 ) -> Result<Translation, Failure> {
     let env_file = match values {
         Values::Local(file) => file,
-        Values::Stored => None,
+        Values::Stored | Values::Confined => None,
     };
     if flags.spread == Some(true) && !current.is_private {
         return Err(Failure::usage("`--spread` needs `network: {private: true}` in the cluster's spec"));
     }
     // An app that runs moves only when asked: its images may keep data in volumes that the file does not name.
     let may_spread = flags.spread.unwrap_or(current.is_private && !current.is_pinned);
+    let read = |path: &str| {
+        let file = folder.join(path);
+        if matches!(values, Values::Confined) && file.canonicalize().is_ok_and(|real| !real.starts_with(folder)) {
+            return Err(format!("{path} is outside the app's folder"));
+        }
+        read_if_present(&file)
+    };
     let input = Input {
         text: &regrow_text::read(&folder.join(file)).map_err(Failure::usage)?,
         folder: &absolute(folder)?,
@@ -47,7 +56,7 @@ pub(super) fn translate(
         profiles: &flags.profile,
         env_files: &Vec::from_iter(env_file.map(absolute).transpose()?),
         environment: &environment(),
-        read: &|path| read_if_present(&folder.join(path)),
+        read: &read,
     };
     let reads_default = rules.compose_defaults && flags.file.is_empty();
     let default = OVERRIDE_FILE_NAMES.into_iter().find(|name| reads_default && folder.join(name).exists());
@@ -59,8 +68,9 @@ pub(super) fn translate(
     let app = App {
         domains: flags.domain.iter().map(|flag| (flag.service.clone(), flag.domain.clone())).collect(),
         current_domains: current.domains.clone(),
-        current_groups: current.sizes.keys().filter(|_| rules.compose_defaults).cloned().collect(),
+        current_groups: current.sizes.keys().cloned().collect(),
         overrides: flags.file.iter().skip(1).map(String::as_str).chain(default).collect(),
+        current_data: current.data.clone(),
         shipped: paths.clone(),
         follows_policies: rules.compose_defaults,
         copy: flags.copy.as_ref().map(Name::as_str),
@@ -78,19 +88,20 @@ pub(super) fn translate(
 }
 
 /// Adds the files that containers only read, also if git ignores them: a site's settings, a certificate, or a built folder.
+///
+/// `has_own_values`: it has an `--env-file`, so an ignored file of variables can be that of another stage.
 pub(super) fn add_mounted_files(
     slug: &mut Slug<'_>,
     folder: &Path,
     spec: &Spec,
-    has_env_file: bool,
+    has_own_values: bool,
 ) -> Result<(), Failure> {
     let volumes = spec.groups.values().flat_map(|group| &group.volumes).filter(|volume| volume.is_path());
     let (read, written): (Vec<_>, Vec<_>) = volumes.partition(|volume| volume.read_only);
     let written = Vec::from_iter(written.iter().filter_map(|volume| join("", &volume.source)));
     for path in read.iter().filter_map(|volume| join("", &volume.source)) {
         let overlaps = |other: &String| Path::new(other).starts_with(&path) || Path::new(&path).starts_with(other);
-        // With `--env-file`, `.env` has the values for development.
-        let is_replaced = has_env_file && path == ".env";
+        let is_replaced = has_own_values && path.rsplit('/').next().is_some_and(|name| name.contains(".env"));
         if folder.join(&path).exists() && !is_replaced && !slug.files.keys().chain(&written).any(overlaps) {
             say(format!("{} is ignored, but is shipped because a service mounts it.", plain(&path)));
             slug.add_ignored(&path)?;

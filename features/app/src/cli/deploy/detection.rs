@@ -56,7 +56,7 @@ pub(super) fn processes(
     member: &str,
     default: &DefaultSpec<'_>,
 ) -> Result<Vec<Process>, Failure> {
-    let Start { framework, evidence, command, migration, is_web } =
+    let Start { framework, evidence, command, migration, is_web, advice } =
         files.detect(member, regrow_detect::start).map_err(refusal)?;
     let has_web = !default.domains.is_empty() || default.current.sizes.contains_key(&format!("{}-web", default.app));
     let name = if is_web || has_web { "web" } else { "worker" };
@@ -64,7 +64,18 @@ pub(super) fn processes(
     processes.extend(migration.map(|command| Process { name: "release".to_owned(), command }));
     say(format!("Detected {framework}, by {}. A Procfile can change how it starts:", plain(&evidence)));
     processes.iter().for_each(|process| say(format!("  {}: {}", process.name, plain(&process.command))));
+    if let Some(advice) = advice.filter(|_| !default.current.is_released) {
+        say(format!("warning: {advice}"));
+    }
     Ok(processes)
+}
+
+/// A database that Regrow has just given to an app has no tables.
+pub(super) fn warn_of_missing_migration(files: &SourceFiles<'_>, processes: &[Process]) {
+    let migrates = processes.iter().any(|process| process.name == "release" || process.command.contains("migrate"));
+    if !migrates && let Ok(Start { migration: Some(line), .. }) = files.detect("", regrow_detect::start) {
+        say(format!("warning: nothing migrates the database; add `release: {}` to the Procfile", plain(&line)));
+    }
 }
 
 /// Adds the app's source, and the plan of its build if it needs one.
@@ -78,7 +89,7 @@ pub(super) fn add_plan(slug: &mut Slug<'_>, member: &str, spec: &Spec, installs:
     };
     let plan = slug.source_files()?.detect(member, |source| regrow_detect::plan(source, &commands)).map_err(refusal)?;
     slug.add_sources(installs)?;
-    let seeded = kept_files::move_to_seeds(slug, spec);
+    let seeded = kept_files::move_to_seeds(slug, spec)?;
     if plan.is_empty() && seeded.is_empty() {
         slug.files.retain(|path, _| !Path::new(path).ends_with(".npmrc"));
         return Ok(());

@@ -108,7 +108,8 @@ impl Folder {
             .clone()
             .or_else(|| folder.resolve(&text).ok())
             .map_or_else(|| Spec::empty(app), |resolved| resolved.spec);
-        if folder.is_compose() {
+        // A copy never gets the passwords of its app, and those are what ignored files often have.
+        if folder.is_compose() && self.app.copy.is_none() {
             compose::add_mounted_files(&mut slug, &folder.path, &spec, self.env_file.is_some())?;
         }
         for source in images_of(resolved.as_ref()) {
@@ -118,6 +119,11 @@ impl Folder {
         all_values.extend(secrets.clone());
         report_state(&folder, &slug, &spec, &all_values);
         let plan = slug.plan.take();
+        if plan.is_some() && current.is_released && running.build.is_none() && place::asked(&folder).is_none() {
+            say(
+                "warning: from this release on, the nodes build the app, without this machine's package sources; `--build local` keeps it here",
+            );
+        }
         release.tree = builds.send(slug, resolved.as_ref().filter(|_| plan.is_none())).await?;
         drop(scratch);
 

@@ -3,15 +3,16 @@
 use super::local_state;
 use crate::decide::state_warnings::LocalState;
 use regrow_build::app::{Slug, SlugFile, SourceFiles};
-use regrow_client::exit::{plain, say};
+use regrow_client::exit::{Failure, plain, say};
 use regrow_detect::SEED_FOLDER;
 use regrow_model::app::join;
 use regrow_model::spec::Spec;
+use std::collections::BTreeSet;
 
 /// The `data` of a new app; empty if it has no database.
 pub(super) fn find(files: &SourceFiles<'_>, member: &str) -> Vec<String> {
     let mut databases = Vec::new();
-    let mut uploads = Vec::new();
+    let mut uploads = BTreeSet::from_iter(files.detect(member, regrow_detect::sqlite::upload_folder));
     for state in local_state::find(&files.folder.join(member)) {
         match state {
             LocalState::Sqlite(path) => databases.extend(join(member, &path)),
@@ -43,18 +44,32 @@ pub(super) fn find(files: &SourceFiles<'_>, member: &str) -> Vec<String> {
 }
 
 /// Moves each shipped database that is also `data` out of the way, and returns their paths.
-pub(super) fn move_to_seeds(slug: &mut Slug<'_>, spec: &Spec) -> Vec<String> {
+pub(super) fn move_to_seeds(slug: &mut Slug<'_>, spec: &Spec) -> Result<Vec<String>, Failure> {
     let mut seeded = Vec::new();
     for group in spec.groups.values() {
         for path in group.data.iter().filter_map(|path| join(group.directory.as_deref().unwrap_or_default(), path)) {
             let is_database =
                 matches!(slug.files.get(&path), Some(SlugFile::File { path, .. }) if local_state::is_database(path));
             if is_database && let Some(file) = slug.files.remove(&path) {
+                if has_journal(&file) {
+                    return Err(Failure::usage(format!(
+                        "{} is in use, so its copy would be incomplete\n  stop the program that has it open, or name it in .regrowignore",
+                        plain(&path)
+                    )));
+                }
                 say(format!("The shipped {} is used only if the app has none yet.", plain(&path)));
                 slug.files.insert(format!("{SEED_FOLDER}/{path}"), file);
                 seeded.push(path);
             }
         }
     }
-    seeded
+    Ok(seeded)
+}
+
+/// Whether some of a database's content is in a file beside it. Source: sqlite.org/howtocorrupt.html, 1.3.
+fn has_journal(database: &SlugFile) -> bool {
+    let SlugFile::File { path, .. } = database else { return false };
+    ["-wal", "-journal"]
+        .iter()
+        .any(|ending| std::fs::metadata(format!("{}{ending}", path.display())).is_ok_and(|file| file.len() > 0))
 }

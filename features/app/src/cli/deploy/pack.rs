@@ -33,6 +33,9 @@ pub(super) struct Pack {
     /// The app's edition
     #[arg(long)]
     edition: Edition,
+    /// Run nothing of the app: it is a preview that may not leave its sandbox
+    #[arg(long)]
+    confined: bool,
 }
 
 /// Build the image that standard input describes, and print its files
@@ -53,19 +56,28 @@ impl Pack {
         folder.deploy = self.deploy;
         let needed = (folder.needs_server_build() && !current.is_released).then_some(Edition::Second);
         let edition = folder.written_edition().or(needed).unwrap_or(self.edition);
-        if place::of_processes(&folder, edition.rules(), false)? == BuildPlace::Server {
+        if self.confined || place::of_processes(&folder, edition.rules(), false)? == BuildPlace::Server {
             folder.build_on_server(&current);
         }
         let scratch = CacheFolder::of_environment().scratch()?;
         let mut slug = Slug::new(&scratch, &folder.top);
+        let add_image = |slug: &mut Slug<'_>, source| {
+            if self.confined {
+                return Err(Failure::usage(
+                    "Docker builds outside the sandbox, so this preview needs the privilege `root`: add `allow: [root]` to `previews`",
+                ));
+            }
+            Ok(slug.add_image(&folder.deploy, &source, &ImageOptions::default())?)
+        };
         if let Some(source) = folder.own_image(&current)? {
-            slug.add_image(&folder.deploy, &source, &ImageOptions::default())?;
+            add_image(&mut slug, source)?;
         }
         // A commit sets no secrets. If its spec names one that the cluster lacks, its verdict says so.
-        let spec = folder.spec(&slug, &current, Values::Stored, edition)?;
+        let spec =
+            folder.spec(&slug, &current, if self.confined { Values::Confined } else { Values::Stored }, edition)?;
         let resolved = folder.add_files(&mut slug, &spec.text)?;
         for source in images_of(resolved.as_ref()) {
-            slug.add_image(&folder.deploy, &source, &ImageOptions::default())?;
+            add_image(&mut slug, source)?;
         }
         print(&format!("{}\n", store(slug, &Blobs { folder: self.blobs })?))
     }

@@ -60,7 +60,9 @@ pub(super) fn needs_this_machine(folder: &AppFolder<'_>, may_move: bool, is_of_a
         let Some(source) = std::env::var(name).ok().filter(|source| !source.is_empty()) else { continue };
         let is_local =
             !source.starts_with("http") || ["localhost", "127.0.0.1", "[::1]"].iter().any(|host| source.contains(host));
-        if is_local && may_move {
+        // Otherwise such a folder often only speeds up pip.
+        let is_needed = name != "PIP_FIND_LINKS" || std::env::var_os("PIP_NO_INDEX").is_some();
+        if is_local && is_needed && may_move {
             say(format!(
                 "{name} names a source on this machine, so the app is built here, and uses the nodes' own interpreters."
             ));

@@ -294,6 +294,10 @@ impl Follower<'_> {
                 continue;
             };
             self.warnings.extend(error.map(|why| format!("cannot request {url}: {why}")));
+            if status == Some(400) {
+                let advice = "if it is a Django app, add the domain to ALLOWED_HOSTS, and check that DEBUG is off";
+                self.warnings.push(format!("{url} responds with status 400; {advice}"));
+            }
             if let Some(status) = status.filter(|status| SiteRequest::is_error(*status)) {
                 let finding = format!("{url} responds with status {status}; see `regrow logs --app {}`", self.app);
                 if is_only_evidence {

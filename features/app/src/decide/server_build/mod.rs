@@ -5,5 +5,5 @@ mod pins;
 mod settings;
 
 pub(crate) use output::{OutputRules, binaries_of};
-pub(crate) use pins::{PackageRequest, Pins};
+pub(crate) use pins::{PackageRequest, Pins, recorded_key};
 pub(crate) use settings::{BuildSettings, affects_installation, filled_in, secrets_in, variables_of};

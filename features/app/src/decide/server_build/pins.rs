@@ -1,6 +1,7 @@
 //! The versions that a build asks for. A package keeps its version until the app declares another, or `--pull` is given.
 
 use regrow_detect::{BuildPlan, Package};
+use regrow_model::Digest;
 use regrow_model::app::PinnedPackage;
 use std::collections::BTreeMap;
 
@@ -82,6 +83,11 @@ impl Pins {
         let pin = self.current.get(&package.name).or(self.previous.get(&package.name))?;
         (pin.declared.as_ref() == package.declared.as_ref().map(|declared| &declared.text)).then_some(pin)
     }
+}
+
+/// The key of a layer in a release. The node that has built a layer cannot choose it, and so cannot replace that of another architecture.
+pub(crate) fn recorded_key(architecture: &str, key: Digest) -> Digest {
+    Digest::of_json(&(architecture, key))
 }
 
 #[cfg(test)]

@@ -16,7 +16,7 @@ pub(super) async fn clean(context: &Arc<Context>, needs: &Arc<Needs>) -> Result<
             // The uploads of an app stay for as long as it may be deployed again.
             let is_gone = !context.blobs(&app).folder.exists();
             for part in if is_gone { vec![folder.0.clone()] } else { folder.leftovers() } {
-                let Some(_turn) = context.builds.try_turn(&app) else { break };
+                let Some(_lock) = context.builds.try_lock_folder(&app) else { break };
                 folder.remove(&part)?;
             }
             Ok(())

@@ -9,7 +9,7 @@ use crate::client::blobs::Blobs;
 use crate::client::compression::Compression;
 use crate::client::pipe::{self, blocking};
 use crate::context::Context;
-use crate::decide::server_build::binaries_of;
+use crate::decide::server_build::{binaries_of, recorded_key};
 use crate::peers::download_from;
 use regrow_agent::other_agents::{self, refused};
 use regrow_api::AgentError;
@@ -32,6 +32,7 @@ pub(crate) async fn build(
 ) -> Result<Digest, ServerBuildError> {
     let _files = context.builds.keep_files(app);
     let NodeResult { tree, mut record } = stages::run(context, app, &order, &log).await?;
+    record.layers = recorded_layers(&regrow_node::architecture(), record.layers).collect();
     let blobs = context.blobs(app);
     let source = order.source;
     let (mut tree, is_portable) = blocking(move || read_result(&blobs, source, tree)).await?;
@@ -39,6 +40,9 @@ pub(crate) async fn build(
         mark_as_built_for(&regrow_node::architecture(), &mut tree);
         order.previous.packages.clone_from(&record.packages);
         order.refresh.pull = false;
+        for (architecture, node) in context.agent.report(|snapshot| left_out(&snapshot.view)).await? {
+            log.say(format!("warning: nothing is built for node/{node} ({architecture}), which is absent or drained; deploy again when it is back"));
+        }
         for (architecture, node) in context.agent.report(|snapshot| other_builders(&snapshot.view)).await? {
             let result = tokio::time::timeout(
                 order.limits.timeout.0.saturating_add(REMOTE_ALLOWANCE),
@@ -51,7 +55,7 @@ pub(crate) async fn build(
                 architecture: architecture.clone(),
                 error,
             })?;
-            record.layers.extend(result.record.layers);
+            record.layers.extend(recorded_layers(&architecture, result.record.layers));
             tree = join(context, app, tree, result.tree, architecture).await?;
         }
     }
@@ -68,6 +72,18 @@ pub(crate) fn other_builders(view: &View) -> BTreeMap<String, Name> {
         nodes.iter().filter_map(|&(name, node)| Some((node.architecture.clone()?, name.clone()))).collect();
     builders.remove(&regrow_node::architecture());
     builders
+}
+
+/// A node of each architecture for which none can build now.
+fn left_out(view: &View) -> BTreeMap<String, Name> {
+    let builders = other_builders(view);
+    let own = regrow_node::architecture();
+    let all = view.nodes.iter().filter_map(|(name, node)| Some((node.architecture.clone()?, name.clone())));
+    all.filter(|(architecture, _)| *architecture != own && !builders.contains_key(architecture)).collect()
+}
+
+fn recorded_layers(architecture: &str, layers: BTreeMap<Digest, Digest>) -> impl Iterator<Item = (Digest, Digest)> {
+    layers.into_iter().map(move |(key, archive)| (recorded_key(architecture, key), archive))
 }
 
 /// A built tree, and whether it runs on any architecture.

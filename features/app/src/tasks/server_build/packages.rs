@@ -8,7 +8,7 @@ use super::workspace::Workspace;
 use crate::client::layers::StoredLayer;
 use crate::client::pipe::blocking;
 use crate::context::Context;
-use crate::decide::server_build::{PackageRequest, Pins};
+use crate::decide::server_build::{PackageRequest, Pins, recorded_key};
 use regrow_build::conda::{self, Channel, CondaError};
 use regrow_detect::Package;
 use regrow_model::app::{LayerKind, Tree};
@@ -91,7 +91,7 @@ impl<'a> PackageInstaller<'a> {
 
     /// The layer with this key of the app's current release, or else of an earlier build on this node.
     pub(super) async fn find(&self, key: Digest, owner: Option<u32>) -> io::Result<Option<StoredLayer>> {
-        let released = self.order.previous.layers.get(&key).copied();
+        let released = self.order.previous.layers.get(&recorded_key(&regrow_node::architecture(), key)).copied();
         let store = self.context.layers.clone();
         let blobs = self.context.blobs(self.app);
         let found = blocking(move || match released.filter(|archive| blobs.has(*archive)) {
