@@ -24,7 +24,7 @@ for_test() {
     packages+=(
         age ansible-core bind9 bind9-dnsutils binutils bubblewrap chromium chromium-driver curl dnsmasq-base docker-registry
         dpkg-dev e2fsprogs etcd-client etcd-server faketime galera-4 git gpg gpg-agent haproxy iproute2 iptables jq ldap-utils
-        lsof mariadb-server openssh-client openssh-server openssl packer pebble postgresql procps prometheus python3 python3-pip
+        lsof mariadb-server nginx-light openssh-client openssh-server openssl packer pebble postgresql procps prometheus python3 python3-pip
         python3-selenium python3-venv redis-server redis-tools rpm rsync rsyslog rsyslog-openssl serf shellcheck skopeo slapd
         sqlite3 sudo systemd unbound unzip wrk
         # For Podman and the private network.
@@ -59,7 +59,7 @@ for_test() {
 
 for_builds() {
     extras+=(
-        "large-channel conda_mirror python=3.12 python=3.13 uv uv,gcc=13,gxx=13,make,pkg-config nodejs=22 nginx php=8,nginx ruby=3.3 go-nocgo=1.26"
+        "large-channel conda_mirror python=3.12 python=3.13 uv uv,gcc=13,gxx=13,make,pkg-config nodejs=22 nginx php=8,nginx ruby=3.1 go-nocgo=1.26"
         "build-wheels wheels_for tests/builds/wheels.txt 3.11 3.12 3.13"
     )
 }

@@ -73,7 +73,7 @@ other_apps() {
     is 'on /page?id=1' visit 'wiki/page?id=1'
     has '404 Not Found' visit wiki/composer.json
 
-    write songs/Gemfile "source '$MIRROR'" 'gem "sinatra"' 'gem "webrick"'
+    write songs/Gemfile "source '$MIRROR'" 'ruby "3.1.99"' 'gem "sinatra"' 'gem "webrick"'
     write songs/app.rb 'require "sinatra"' 'get("/") { settings.environment.to_s }'
     publish songs
     is production visit songs/

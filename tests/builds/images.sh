@@ -1,14 +1,13 @@
 #!/bin/bash
 # A node builds the images of a client that has no Docker: with all options of Compose's `build`, an override file, `extends`,
 # a profile, two domains, and mounted files.
-# shellcheck source=tests/builds/lib.sh disable=SC2016
-. "$REPOSITORY/tests/builds/lib.sh"
-mkdir -p /var/lib/docker shop/image/bin
-mount -t tmpfs none /var/lib/docker
-export DOCKER_HOST=unix://$PWD/docker.sock
-start 1 docker dockerd -H "$DOCKER_HOST" --exec-root "$PWD/run" --pidfile "$PWD/dockerd-pid"
-soon docker version
-agent 1
+# shellcheck source=tests/network/lib.sh disable=SC2016
+. "$REPOSITORY/tests/network/lib.sh"
+# shellcheck source=tests/builds/apps.sh
+. "$REPOSITORY/tests/builds/apps.sh"
+mkdir -p shop/image/bin
+engine 1
+with_docker 1 agent 1
 without_docker() { DOCKER_HOST=unix://$PWD/none regrow deploy "$@"; }
 
 cp /bin/busybox shop/image/bin
@@ -32,7 +31,7 @@ services:
   admin: {extends: {file: common/base.yaml, service: site}, build: {args: {WORD: admin}}, profiles: [staff]}
 END
 without_docker -C shop --domain shop.localhost --dry-run
-is '' docker images -q
+is '' with_docker 1 docker images -q
 without_docker -C shop --profile staff --domain front=shop.localhost --domain admin=admin.localhost
 # The next deploy needs none of the flags.
 without_docker -C shop

@@ -2,7 +2,9 @@
 # Nodes and a client without any interpreter or compiler. Host 3 has the mirrors.
 # shellcheck source=tests/workers/lib.sh
 . "$REPOSITORY/tests/workers/lib.sh"
-export REGROW_EDITION=2
+# shellcheck source=tests/builds/apps.sh
+. "$REPOSITORY/tests/builds/apps.sh"
+unset "${!PIP_@}"
 MIRROR=http://10.77.0.3:8000
 printf 'PIP_INDEX_URL=%s/pypi\nnpm_config_registry=%s\n' $MIRROR $MIRROR >mirrors.env
 
@@ -18,7 +20,7 @@ remove_interpreters() {
     mount -t tmpfs none /usr/local/bin
     [ ! -e /usr/sbin/nginx ] || mount --bind /dev/null /usr/sbin/nginx
     hash -r
-    exits 1 command -v python3 node ruby php go gcc
+    exits 1 type -P python3 node ruby php go gcc
 }
 
 use_mirror() {
@@ -26,17 +28,8 @@ use_mirror() {
     regrow apply
 }
 
-write() { # FILE TEXT
-    mkdir -p "$(dirname "$1")"
-    printf '%s\n' "${@:2}" >"$1"
-}
-
 publish() { # FOLDER FLAG…: deploys it at FOLDER.localhost
     regrow deploy -C "$1" --domain "${1##*/}.localhost" --env-file mirrors.env "${@:2}"
-}
-
-visit() { # APP/PATH FLAG…
-    get -k "https://${1/\//.localhost/}" "${@:2}"
 }
 
 layers() { # HOST: the number of its layers

@@ -28,6 +28,12 @@ fn a_folder_of_html_is_served() {
     with_mirrors("builds/frameworks.sh", "channel", "static_site");
 }
 
+#[test]
+fn a_site_runs_without_a_channel() {
+    needs!(SCRIPT, "haproxy", "iptables", "nginx");
+    run("builds/offline.sh", 1, &[], &[]);
+}
+
 mod long {
     use super::*;
 

@@ -18,7 +18,7 @@ is 'n1 n2' places shop-web
 # No start compiles anything, and no app can change the runtime of the others.
 for slot in 0 1; do
     lacks 'code object from /' regrow shell --in shop-web-$slot -- python -v -c 'import gunicorn.workers.gthread, decimal'
-    has 'Read-only' exits 1 regrow shell --in shop-web-$slot -- touch /runtime/bin/python3
+    has 'Read-only' exits 1 regrow shell --in shop-web-$slot -- touch /runtime/bin/new
 done
 
 running=$(group_pids shop-web)

@@ -1,0 +1,12 @@
+#!/bin/bash
+# Writes and visits apps of edition 2.
+export REGROW_EDITION=2
+
+write() { # FILE TEXT
+    mkdir -p "$(dirname "$1")"
+    printf '%s\n' "${@:2}" >"$1"
+}
+
+visit() { # APP/PATH FLAG…
+    get -k "https://${1/\//.localhost/}" "${@:2}"
+}
