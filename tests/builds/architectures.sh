@@ -27,3 +27,16 @@ is 2 grep -c . <(sort -u seen)
 
 commit "cp /bin/true program; test \$(uname -m) = $(uname -m) || { echo no-such-wheel; exit 7; }"
 has 'node/n2, which builds for.*exit code 7.*no-such-wheel' exits '1|3' regrow deploy sync shop --wait 1m
+
+# The build of a preview cannot leave the sandbox.
+sed -i "s|build: true,|& interval: 1s, previews: {branches: 'try/*'},|" regrow.yaml
+git -C shop checkout -qb try/local
+sed -i 's/edition: 2,/& builder: {place: local},/' shop/regrow.yaml
+commit 'echo "built by $(whoami)"; exit 1'
+git -C shop checkout -qb try/image
+rm shop/regrow.yaml
+write shop/Dockerfile 'FROM scratch'
+commit true
+regrow apply
+soon has 'built by app' regrow deploy ls try-local-shop
+soon has 'needs the privilege `root`' regrow deploy ls try-image-shop

@@ -62,6 +62,12 @@ mod long {
     }
 
     #[test]
+    fn the_cluster_has_one_login_for_a_registry() {
+        needs!(SCRIPT, DOCKER, "busybox", "docker-registry", "haproxy", "iptables");
+        run("builds/registry.sh", 1, &[], &[]);
+    }
+
+    #[test]
     fn a_package_has_its_runtime() {
         needs!(SCRIPT, Installed("large-channel"), Installed("build-wheels"), "bwrap", "dpkg-deb");
         with_mirrors("builds/package.sh", "large-channel", "");

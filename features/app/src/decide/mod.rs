@@ -13,6 +13,7 @@ pub mod manifest;
 #[cfg(test)]
 mod preview_tests;
 pub(crate) mod project;
+pub(crate) mod pulled;
 mod release;
 #[cfg(test)]
 mod release_tests;

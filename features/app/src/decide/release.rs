@@ -1,6 +1,6 @@
 //! From a build to the release that follows the current one. An object that has not changed keeps its files.
 
-use super::Build;
+use super::{Build, pulled};
 use regrow_control::apply;
 use regrow_control::features::app::{Deploy, ReleaseError, check_size, domains, variables};
 use regrow_model::app::{Release, ReleaseObject, UsedFiles, Variables};
@@ -79,12 +79,16 @@ impl Build {
     fn object(&self, deploy: Deploy<'_>, object: &Ref, mut definition: Definition) -> ReleaseObject {
         let old = deploy.current().get(object);
         if let Definition::Group { spec, pinned, .. } = &mut definition {
+            pulled::keep(&object.name, spec, deploy.current());
             let known = match old.map(|old| &old.definition) {
                 Some(Definition::Group { spec: old, pinned, .. }) if old.image == spec.image => pinned.as_ref(),
                 _ => spec.image.as_ref().and_then(|image| apply::pinned(deploy.view, &object.name, image)),
             };
-            let newest = pinned.take_if(|_| self.pulled_groups.contains(&object.name));
-            *pinned = newest.or(known.cloned()).or(pinned.take());
+            let is_newer = self.pulled_groups.contains(&object.name) && known.is_some() && known != pinned.as_ref();
+            let is_updated = is_newer && pinned.as_ref().is_some_and(|newest| pulled::update(spec, newest));
+            if !is_updated {
+                *pinned = known.cloned().or(pinned.take());
+            }
         }
         let Some(watched) = self.watched.get(object) else {
             return ReleaseObject { definition: definition.moved_to(deploy.wanted.folder.clone()), files: None };

@@ -6,7 +6,7 @@ use crate::client::FileError;
 use crate::client::pipe::blocking;
 use crate::client::sites;
 use crate::context::{Context, Task};
-use crate::decide::{Build, SourceError, decode};
+use crate::decide::{Build, SourceError, decode, pulled};
 use regrow_api::AgentError;
 use regrow_control::features::app::{Deploy, Reason, ReleaseError, ReleaseInputs, Request, next_to_build};
 use regrow_model::app::{CommitInfo, Release, SettingsChange, Tree};
@@ -171,6 +171,11 @@ async fn publish(
     let no_image = |error| BuildError::NoImage { app: name.clone(), error };
     if commit.change.as_ref().is_some_and(|change| change.pulls_images) {
         build.pulled_groups = build.resolved.spec.groups.keys().cloned().collect();
+    }
+    // Under their names in the spec, these images would be looked up again.
+    for (name, group) in build.resolved.spec.groups.iter_mut().filter(|(name, _)| !build.pulled_groups.contains(*name))
+    {
+        pulled::keep(name, group, deploy.current());
     }
     context.agent.docker().pin_newest(&mut build.resolved, &build.pulled_groups).await.map_err(no_image)?;
     context.agent.docker().pin(&mut build.resolved).await.map_err(no_image)?;
