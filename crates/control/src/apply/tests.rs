@@ -267,6 +267,8 @@ routes: {routes: {port: 81, service: services}}
         "proxy",
         "network",
         "edition",
+        "runtimes",
+        "registries",
     ];
     // `environment` and `release` move into groups, and the spec of an app and of its copies is deployed.
     let only_in_files = [
@@ -279,6 +281,8 @@ routes: {routes: {port: 81, service: services}}
         "firewall",
         "copies",
         "build",
+        "builder",
+        "packages",
         "environment",
         "release",
     ];
