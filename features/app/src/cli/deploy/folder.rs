@@ -7,24 +7,24 @@ use super::compose::Values;
 use super::edition::EditionFlags;
 use super::hashes::KnownHashes;
 use super::secrets::{self, EnvFile, SecretValues};
-use super::{compose, detection, diff, local_state, place, project};
+use super::{compose, detection, diff, env_file, place, project, state_report};
 use crate::api::builds::Refresh;
 use crate::api::{AppDetails, Diff, NewRelease, Queued};
 use crate::cli::{follow, git};
 use crate::client::compression::Compression;
-use crate::decide::default_spec::{DATABASE_URL, Settings};
+use crate::decide::default_spec::DATABASE_URL;
 use crate::decide::manifest::Manifest;
 use crate::decide::project::{Domains, Mismatch};
-use crate::decide::state_warnings::{AppState, LocalState, SpecSource};
+use crate::decide::state_warnings::SpecSource;
 use clap::Args;
 use regrow_build::app::{LocalOptions, Slug};
 use regrow_build::cache::CacheFolder;
 use regrow_client::connection::Client;
-use regrow_client::exit::{Code, Failure, plain, print, say};
+use regrow_client::exit::{Code, Failure, print, say};
 use regrow_control::apply::Verb;
 use regrow_control::features::app::UploadSettings;
 use regrow_model::app::{Edition, Project, Tree};
-use regrow_model::spec::{BuildPlace, Group, Spec};
+use regrow_model::spec::{BuildPlace, Spec};
 use regrow_model::{Kind, Name};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -70,12 +70,25 @@ impl Folder {
         let mut folder = AppFolder::open(&self.app, self.print)?;
         // Before the build, so that a wrong cluster or a missing permission shows at once.
         let (mut running, edition) = self.look_up(client, &mut folder).await?;
-        let variables = self.choose_place(&mut folder, &mut running, edition)?;
-        let app = &folder.deploy;
-        let current = &running.settings;
+        let was_compose = folder.is_compose();
+        let mut variables = self.read_env_file(&folder);
+        place::choose(&mut folder, &running, edition.rules(), variables.as_ref().unwrap_or(&None).as_ref())?;
+        if was_compose {
+            // Its Compose file may have been left out just now.
+            variables = self.read_env_file(&folder);
+        }
         let scratch = CacheFolder::of_environment().scratch()?;
         let mut slug = Slug::new(&scratch, &folder.top);
-        let sources = if self.print { Vec::new() } else { self.checked_sources(&folder, &slug, current)? };
+        let env_file = self.env_file.as_deref();
+        // A file that would be shipped is reported before a mistake in it. `--print` reports neither.
+        let (sources, variables) = if self.print {
+            (Vec::new(), variables.unwrap_or_default())
+        } else {
+            (env_file::checked_sources(&folder, &slug, env_file, &running.settings)?, variables?)
+        };
+        running.settings.has_database_url |= variables.as_ref().is_some_and(|file| file.contains_key(DATABASE_URL));
+        let app = &folder.deploy;
+        let current = &running.settings;
         if edition.rules().server_builds {
             let variables = variables.clone().unwrap_or_default();
             slug.local =
@@ -97,7 +110,7 @@ impl Folder {
             builds.add_image(&mut slug, source, &BTreeMap::new()).await?;
         }
         let is_from_cluster = self.print && self.env_file.is_none();
-        let values = if is_from_cluster { Values::Stored } else { Values::Local(self.env_file.as_deref()) };
+        let values = if is_from_cluster { Values::Stored } else { Values::Local(env_file) };
         let SpecText { text, secrets, build_variables } = folder.spec(&slug, current, values, edition)?;
         if self.print {
             return print(&text);
@@ -117,7 +130,7 @@ impl Folder {
         }
         let mut all_values = EnvFile::of(variables.clone().unwrap_or_default(), app)?.secrets;
         all_values.extend(secrets.clone());
-        report_state(&folder, &slug, &spec, &all_values);
+        state_report::show(&folder, &slug, &spec, &all_values);
         let plan = slug.plan.take();
         if plan.is_some() && current.is_released && running.build.is_none() && place::asked(&folder).is_none() {
             say(
@@ -132,7 +145,7 @@ impl Folder {
             release.secrets = secrets;
             SecretValues::new()
         } else {
-            self.secrets_outside_release(app, &running, &mut release, variables, secrets)?
+            env_file::secrets_outside_release(&folder, &running, &mut release, variables, secrets)?
         };
         // Before a build on a node, because that gets the app's secrets.
         release.project = self.identify(client, &folder, &sources, &spec, &release).await?;
@@ -174,35 +187,9 @@ impl Folder {
         Ok((running, edition))
     }
 
-    /// Chooses where the processes are built, and returns the variables of `--env-file`. A Compose file reads those itself.
-    fn choose_place(
-        &self,
-        folder: &mut AppFolder<'_>,
-        running: &mut AppDetails,
-        edition: Edition,
-    ) -> Result<Option<BTreeMap<String, String>>, Failure> {
-        let read = || self.env_file.as_deref().map(secrets::read_variables).transpose();
-        let of_file = if folder.is_compose() { None } else { read()? };
-        let in_spec = |name: &str| {
-            folder
-                .written_spec()
-                .is_some_and(|spec| spec.groups.values().any(|group| group.environment.contains_key(name)))
-        };
-        let is_of_app = |name: &str| {
-            running.variables.contains(name)
-                || in_spec(name)
-                || of_file.as_ref().is_some_and(|file| file.contains_key(name))
-        };
-        let may_move = place::asked(folder).is_none() && running.build.is_none() && !folder.needs_server_build();
-        if place::of_processes(folder, edition.rules(), running.build.is_some())? == BuildPlace::Server
-            && (folder.has_containers() || !place::needs_this_machine(folder, may_move, is_of_app))
-        {
-            folder.build_on_server(&running.settings);
-        }
-        // Its Compose file may have been left out just now.
-        let variables = if of_file.is_none() && !folder.is_compose() { read()? } else { of_file };
-        running.settings.has_database_url |= variables.as_ref().is_some_and(|file| file.contains_key(DATABASE_URL));
-        Ok(variables)
+    /// `None` also for a Compose file, which reads it itself.
+    fn read_env_file(&self, folder: &AppFolder<'_>) -> Result<Option<BTreeMap<String, String>>, Failure> {
+        self.env_file.as_deref().filter(|_| !folder.is_compose()).map(secrets::read_variables).transpose()
     }
 
     /// `None`: no image is built.
@@ -247,29 +234,6 @@ impl Folder {
         }
     }
 
-    /// In edition 1, the release only names its secrets. Returns their values.
-    fn secrets_outside_release(
-        &self,
-        app: &Name,
-        running: &AppDetails,
-        release: &mut NewRelease,
-        variables: Option<BTreeMap<String, String>>,
-        secrets: SecretValues,
-    ) -> Result<SecretValues, Failure> {
-        let mut to_set = SecretValues::new();
-        for (name, value) in secrets {
-            to_set.insert(self.app.prefixed(&name)?, value);
-        }
-        if let Some(variables) = variables {
-            report_removed(running, &variables);
-            let file = EnvFile::of(variables, app)?;
-            to_set.extend(file.secrets);
-            release.settings.environment = Some(file.variables);
-        }
-        release.new_secrets = to_set.keys().cloned().collect();
-        Ok(to_set)
-    }
-
     /// The folder's project, if the agent records projects.
     ///
     /// Errors: the app belongs to another project, and the user has not confirmed the takeover.
@@ -306,49 +270,6 @@ impl Folder {
         Ok(Some(project))
     }
 
-    /// The shipped paths in the app's own folder.
-    ///
-    /// Errors: a file with variables would be shipped, or is missing.
-    fn checked_sources(
-        &self,
-        folder: &AppFolder<'_>,
-        slug: &Slug<'_>,
-        current: &Settings,
-    ) -> Result<Vec<PathBuf>, Failure> {
-        let sources = slug.source_paths()?;
-        match &self.env_file {
-            Some(path) => secrets::check_not_shipped(path, &folder.top, &sources)?,
-            None => {
-                if self.app.copy.is_some() {
-                    secrets::report_shipped(&sources);
-                }
-                self.check_without_env_file(folder, current)?;
-            }
-        }
-        Ok(sources.iter().filter_map(|path| Some(path.strip_prefix(folder.member()).ok()?.to_owned())).collect())
-    }
-
-    /// A Compose file then reads `.env`, which must not replace the secrets of another file, or give a copy those of the app.
-    fn check_without_env_file(&self, folder: &AppFolder<'_>, current: &Settings) -> Result<(), Failure> {
-        let has_default = folder.path.join(".env").is_file();
-        if !folder.is_compose() {
-            if has_default && current.sizes.is_empty() {
-                say(".env stays on this machine. To give the app such variables, add `--env-file FILE`.");
-            }
-            Ok(())
-        } else if let Some(file) = &current.env_file {
-            let deploy = &folder.deploy;
-            Err(Failure::usage(format!(
-                "{deploy} has its variables from a file: add `--env-file {}` again",
-                plain(file)
-            )))
-        } else if has_default && self.app.copy.is_some() {
-            Err(Failure::usage("the copy would get the app's passwords from .env: add `--env-file FILE` with its own"))
-        } else {
-            Ok(())
-        }
-    }
-
     async fn release(
         &self,
         client: &Client,
@@ -377,39 +298,10 @@ impl Folder {
     }
 }
 
-/// In edition 1, an environment file replaces all variables.
-fn report_removed(running: &AppDetails, variables: &BTreeMap<String, String>) {
-    let removed: Vec<&str> =
-        running.variables.iter().filter(|name| !variables.contains_key(*name)).map(String::as_str).collect();
-    if !removed.is_empty() {
-        say(format!("warning: --env-file removes {}; `regrow env set` changes single variables", removed.join(", ")));
-    }
-}
-
 /// Whether a release is the running one with other domains.
 async fn changes_only_routes(client: &Client, app: &Name, release: &NewRelease) -> Result<bool, Failure> {
     let plan: Diff = client.post(&format!("/api/apps/{app}/plan"), release).await?;
     // A release command counts as created.
     let mut changed = plan.differences.iter().filter(|difference| difference.verb != Verb::Create);
     Ok(changed.all(|difference| difference.object.kind == Kind::Route))
-}
-
-/// Warns of state that the app's instances would not share, and of data that one machine holds.
-fn report_state(folder: &AppFolder<'_>, slug: &Slug<'_>, spec: &Spec, secrets: &SecretValues) {
-    let volumes = |group: &Group| match (group.image_source(), &group.image) {
-        (Some(source), _) => slug.images.get(&source.key()).map(|image| image.volumes.clone()).unwrap_or_default(),
-        (None, Some(image)) => slug.volumes_of(image),
-        (None, None) => Vec::new(),
-    };
-    let image_volumes = spec.groups.iter().map(|(name, group)| (name, volumes(group))).collect();
-    let mut local = local_state::find(&folder.path);
-    let urls = secrets.iter().filter(|(_, value)| value.starts_with("sqlite") && value.contains(":/"));
-    local.extend(urls.map(|(name, _)| LocalState::SqliteUrl(name.clone())));
-    let state = AppState { spec, source: folder.spec_source(), image_volumes, local };
-    for [finding, remedy] in state.warnings() {
-        say(format!("warning: {}\n  {}", plain(&finding), plain(&remedy)));
-    }
-    if state.has_data() {
-        say("The app has data. Data with one copy does not survive the loss of its machine, so back it up.");
-    }
 }

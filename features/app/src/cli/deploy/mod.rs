@@ -6,6 +6,7 @@ mod compose;
 mod detection;
 pub(super) mod diff;
 mod edition;
+mod env_file;
 mod folder;
 mod hashes;
 mod kept_files;
@@ -16,6 +17,7 @@ mod place;
 pub(super) mod project;
 mod secrets;
 mod ship;
+mod state_report;
 mod wait;
 
 use crate::api::{Diff, Pause, Revision, Rollback};

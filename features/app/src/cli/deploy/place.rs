@@ -2,6 +2,7 @@
 
 use super::app_folder::AppFolder;
 use super::diff::plain_lines;
+use crate::api::AppDetails;
 use crate::api::builds::{BuildEvent, BuilderFacts, NODE_ROUTES};
 use crate::api::node_builds::InstallScope;
 use regrow_client::confirm::{can_ask, confirm};
@@ -25,6 +26,29 @@ const PYTHON: &[&str] = &["requirements.txt", "pyproject.toml"];
 /// The place that a flag or the spec names.
 pub(super) fn asked(folder: &AppFolder<'_>) -> Option<BuildPlace> {
     folder.flags.build.or_else(|| folder.written_spec()?.builder.place)
+}
+
+/// Lets the nodes build the folder's processes, if that is their place. `of_file`: the variables of `--env-file`.
+pub(super) fn choose(
+    folder: &mut AppFolder<'_>,
+    running: &AppDetails,
+    rules: Rules,
+    of_file: Option<&BTreeMap<String, String>>,
+) -> Result<(), Failure> {
+    if of_processes(folder, rules, running.build.is_some())? == BuildPlace::Local {
+        return Ok(());
+    }
+    let groups = || folder.written_spec().into_iter().flat_map(|spec| spec.groups.values());
+    let is_of_app = |name: &str| {
+        running.variables.contains(name)
+            || groups().any(|group| group.environment.contains_key(name))
+            || of_file.is_some_and(|file| file.contains_key(name))
+    };
+    let may_move = asked(folder).is_none() && running.build.is_none() && !folder.needs_server_build();
+    if folder.has_containers() || !needs_this_machine(folder, may_move, is_of_app) {
+        folder.build_on_server(&running.settings);
+    }
+    Ok(())
 }
 
 /// The place for its processes. `was_on_server`: the nodes have built its current release.
@@ -52,7 +76,7 @@ pub(super) fn of_processes(folder: &AppFolder<'_>, rules: Rules, was_on_server: 
 
 /// Whether the dependencies come from a source that only this machine has. A node would take the same names from the public
 /// index, where they can be anybody's. `is_of_app`: whether the app has a variable of this name itself.
-pub(super) fn needs_this_machine(folder: &AppFolder<'_>, may_move: bool, is_of_app: impl Fn(&str) -> bool) -> bool {
+fn needs_this_machine(folder: &AppFolder<'_>, may_move: bool, is_of_app: impl Fn(&str) -> bool) -> bool {
     let is_used = |(name, manifests): &(&str, &[&str])| {
         !is_of_app(name) && manifests.iter().any(|file| folder.path.join(file).exists())
     };

@@ -2,15 +2,13 @@
 
 use regrow_agent::secrets::wire::SetSecret;
 use regrow_client::connection::Client;
-use regrow_client::exit::{Failure, plain, say};
+use regrow_client::exit::{Failure, say};
 use regrow_compose::dotenv;
 use regrow_model::Name;
 use regrow_model::spec::{EnvironmentSecret, EnvironmentValue};
 use serde_json::json;
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
-
-const REMEDY: &str = "add it to .gitignore or .regrowignore";
+use std::path::Path;
 
 /// Values by the names of their secrets.
 pub(super) type SecretValues = BTreeMap<Name, String>;
@@ -62,29 +60,6 @@ impl EnvFile {
             }
         }
         Ok(file)
-    }
-}
-
-/// Refuses an environment file that is among the `sources` of the app in `folder`, and names others of its kind. To leave it out
-/// would not be enough: a later deploy without the flag would ship it.
-pub(super) fn check_not_shipped(file: &Path, folder: &Path, sources: &[PathBuf]) -> Result<(), Failure> {
-    if file
-        .canonicalize()
-        .is_ok_and(|file| file.strip_prefix(folder).is_ok_and(|relative| sources.iter().any(|other| other == relative)))
-    {
-        return Err(Failure::usage(format!("{} would be shipped with the app\n  {REMEDY}", file.display())));
-    }
-    report_shipped(sources);
-    Ok(())
-}
-
-/// Names the environment files among the `sources` of an app.
-pub(super) fn report_shipped(sources: &[PathBuf]) {
-    let is_example = |name: &str| ["example", "sample", "template", "dist"].iter().any(|suffix| name.ends_with(suffix));
-    for name in
-        sources.iter().filter_map(|path| path.to_str()).filter(|name| name.starts_with(".env.") && !is_example(name))
-    {
-        say(format!("{} is shipped with the app. If it has secrets, {REMEDY}.", plain(name)));
     }
 }
 

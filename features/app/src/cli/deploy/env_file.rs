@@ -1,0 +1,106 @@
+//! Keeps the file of `--env-file` out of a release, and turns its values into secrets for edition 1.
+
+use super::app_folder::AppFolder;
+use super::secrets::{EnvFile, SecretValues};
+use crate::api::{AppDetails, NewRelease};
+use crate::decide::default_spec::Settings;
+use regrow_build::app::Slug;
+use regrow_client::exit::{Failure, plain, say};
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+const REMEDY: &str = "add it to .gitignore or .regrowignore";
+
+/// The shipped paths in the app's own folder.
+///
+/// Errors: a file with variables would be shipped, or is missing.
+pub(super) fn checked_sources(
+    folder: &AppFolder<'_>,
+    slug: &Slug<'_>,
+    env_file: Option<&Path>,
+    current: &Settings,
+) -> Result<Vec<PathBuf>, Failure> {
+    let sources = slug.source_paths()?;
+    match env_file {
+        Some(path) => check_not_shipped(path, &folder.top, &sources)?,
+        None => {
+            if folder.flags.copy.is_some() {
+                report_shipped(&sources);
+            }
+            check_without_env_file(folder, current)?;
+        }
+    }
+    Ok(sources.iter().filter_map(|path| Some(path.strip_prefix(folder.member()).ok()?.to_owned())).collect())
+}
+
+/// A Compose file then reads `.env`, which must not replace the secrets of another file, or give a copy those of the app.
+fn check_without_env_file(folder: &AppFolder<'_>, current: &Settings) -> Result<(), Failure> {
+    let has_default = folder.path.join(".env").is_file();
+    if !folder.is_compose() {
+        if has_default && current.sizes.is_empty() {
+            say(".env stays on this machine. To give the app such variables, add `--env-file FILE`.");
+        }
+        Ok(())
+    } else if let Some(file) = &current.env_file {
+        let deploy = &folder.deploy;
+        Err(Failure::usage(format!("{deploy} has its variables from a file: add `--env-file {}` again", plain(file))))
+    } else if has_default && folder.flags.copy.is_some() {
+        Err(Failure::usage("the copy would get the app's passwords from .env: add `--env-file FILE` with its own"))
+    } else {
+        Ok(())
+    }
+}
+
+/// Refuses an environment file that is among the `sources` of the app in `folder`, and names others of its kind. To leave it out
+/// would not be enough: a later deploy without the flag would ship it.
+fn check_not_shipped(file: &Path, folder: &Path, sources: &[PathBuf]) -> Result<(), Failure> {
+    if file
+        .canonicalize()
+        .is_ok_and(|file| file.strip_prefix(folder).is_ok_and(|relative| sources.iter().any(|other| other == relative)))
+    {
+        return Err(Failure::usage(format!("{} would be shipped with the app\n  {REMEDY}", file.display())));
+    }
+    report_shipped(sources);
+    Ok(())
+}
+
+/// Names the environment files among the `sources` of an app.
+fn report_shipped(sources: &[PathBuf]) {
+    let is_example = |name: &str| ["example", "sample", "template", "dist"].iter().any(|suffix| name.ends_with(suffix));
+    for name in
+        sources.iter().filter_map(|path| path.to_str()).filter(|name| name.starts_with(".env.") && !is_example(name))
+    {
+        say(format!("{} is shipped with the app. If it has secrets, {REMEDY}.", plain(name)));
+    }
+}
+
+/// In edition 1, the release only names its secrets. Returns their values.
+pub(super) fn secrets_outside_release(
+    folder: &AppFolder<'_>,
+    running: &AppDetails,
+    release: &mut NewRelease,
+    variables: Option<BTreeMap<String, String>>,
+    secrets: SecretValues,
+) -> Result<SecretValues, Failure> {
+    let mut to_set = SecretValues::new();
+    for (name, value) in secrets {
+        to_set.insert(folder.flags.prefixed(&name)?, value);
+    }
+    if let Some(variables) = variables {
+        report_removed(running, &variables);
+        let file = EnvFile::of(variables, &folder.deploy)?;
+        to_set.extend(file.secrets);
+        release.settings.environment = Some(file.variables);
+    }
+    release.new_secrets = to_set.keys().cloned().collect();
+    Ok(to_set)
+}
+
+/// In edition 1, an environment file replaces all variables.
+fn report_removed(running: &AppDetails, variables: &BTreeMap<String, String>) {
+    let removed: Vec<&str> =
+        running.variables.iter().filter(|name| !variables.contains_key(*name)).map(String::as_str).collect();
+    if !removed.is_empty() {
+        say(format!("warning: --env-file removes {}; `regrow env set` changes single variables", removed.join(", ")));
+    }
+}

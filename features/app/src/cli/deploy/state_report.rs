@@ -1,0 +1,28 @@
+//! Warns of state that an app's instances would not share, and of data that one machine holds.
+
+use super::app_folder::AppFolder;
+use super::local_state;
+use super::secrets::SecretValues;
+use crate::decide::state_warnings::{AppState, LocalState};
+use regrow_build::app::Slug;
+use regrow_client::exit::{plain, say};
+use regrow_model::spec::{Group, Spec};
+
+pub(super) fn show(folder: &AppFolder<'_>, slug: &Slug<'_>, spec: &Spec, secrets: &SecretValues) {
+    let volumes = |group: &Group| match (group.image_source(), &group.image) {
+        (Some(source), _) => slug.images.get(&source.key()).map(|image| image.volumes.clone()).unwrap_or_default(),
+        (None, Some(image)) => slug.volumes_of(image),
+        (None, None) => Vec::new(),
+    };
+    let image_volumes = spec.groups.iter().map(|(name, group)| (name, volumes(group))).collect();
+    let mut local = local_state::find(&folder.path);
+    let urls = secrets.iter().filter(|(_, value)| value.starts_with("sqlite") && value.contains(":/"));
+    local.extend(urls.map(|(name, _)| LocalState::SqliteUrl(name.clone())));
+    let state = AppState { spec, source: folder.spec_source(), image_volumes, local };
+    for [finding, remedy] in state.warnings() {
+        say(format!("warning: {}\n  {}", plain(&finding), plain(&remedy)));
+    }
+    if state.has_data() {
+        say("The app has data. Data with one copy does not survive the loss of its machine, so back it up.");
+    }
+}
