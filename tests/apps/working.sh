@@ -6,11 +6,12 @@
 own_node 1
 cp "$REPOSITORY/tests/apps/server.pl" shop
 echo one >shop/version
+# The reason of a failing check is updated after 3.2, 6.4 and 12.8 s. On a busy machine, only the last comes after the start.
 cat >shop/regrow.yaml <<'END'
 edition: 2
 app: shop
 groups:
-  web: {command: [perl, server.pl], domain: shop.test, drain: 0s, update: {health_within: 12s}}
+  web: {command: [perl, server.pl], domain: shop.test, drain: 0s, update: {health_within: 16s}}
 END
 change() { regrow env "$@" --app shop; }
 
@@ -31,7 +32,9 @@ is "$web" group_pids shop-web
 is 'one -' get https://shop.test
 
 echo "--- causes"
-has 'listens on port 3000: use .PORT' exits 1 change set LISTEN=0.0.0.0:3000
+exits 1 change set LISTEN=0.0.0.0:3000 &>result
+has 'listens on port 3000: use .PORT' cat result
+lacks firewall cat result
 # shellcheck disable=SC2016
 sed -i 's/drain:/environment: {LISTEN: "127.0.0.1:${PORT}"}, &/' shop/regrow.yaml
 has 'listens only on 127.0.0.1: use .ADDRESS' exits 1 deploy

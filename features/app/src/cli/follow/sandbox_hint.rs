@@ -18,6 +18,8 @@ const HINTS: [(&[&str], &str); 3] = [
 
 /// `output`: the last lines of a failed instance.
 pub(super) fn for_output(output: &str) -> Option<&'static str> {
-    let output = output.to_lowercase();
+    // That line quotes a check, which connects from outside the sandbox.
+    let is_of_check = |line: &str| line.contains("is not healthy after") && line.contains("connection refused");
+    let output = Vec::from_iter(output.lines().filter(|line| !is_of_check(line))).join("\n").to_lowercase();
     HINTS.iter().find(|(signs, _)| signs.iter().any(|sign| output.contains(sign))).map(|(_, hint)| *hint)
 }
