@@ -52,8 +52,10 @@ impl BuildLog {
             }
             let text = String::from_utf8_lossy(line).into_owned();
             let masked = self.mask.look(text.as_bytes()).masked(text, line.len() == LINE_BYTES_MAX);
-            if !masked.trim_end().is_empty() {
-                lines.extend(["    ", masked.trim_end(), "\n"]);
+            // Some programs write colours and move the cursor although they have no terminal.
+            let shown = anstream::adapter::strip_str(&masked).to_string();
+            if !shown.trim_end().is_empty() {
+                lines.extend(["    ", shown.trim_end(), "\n"]);
             }
             line.clear();
         }
@@ -65,4 +67,17 @@ impl BuildLog {
 pub(super) fn keep_tail(tail: &mut String, text: &str, bytes_max: usize) {
     tail.push_str(text);
     tail.drain(..tail.ceil_char_boundary(tail.len().saturating_sub(bytes_max)));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lines_have_neither_colours_nor_secrets() {
+        let log = BuildLog::channel().0.masking(&["swordfish".to_owned()]);
+        let mut buffer = LineBuffer::default();
+        assert_eq!(log.lines(&mut buffer, b"\x1b[2K\r\x1b[33mkey:\x1b[0m sword"), "");
+        assert_eq!(log.lines(&mut buffer, b"\x1b[mfish\n"), "    key: ***\n");
+    }
 }
