@@ -116,13 +116,15 @@ impl<'a> Project<'a> {
 impl Manager {
     pub(super) fn install_command(self) -> String {
         const FROM_EXPORT: &str = ">/tmp/requirements.txt && uv pip install -r /tmp/requirements.txt";
+        const PDM: &str = "uv tool run 'pdm[locked]<3'";
         match self {
             Manager::Pip(file) => format!("uv pip install -r {file}"),
             Manager::Uv => "uv sync --frozen --no-dev --no-install-project".to_owned(),
             Manager::Poetry => {
                 "uv tool run 'poetry<3' install --only main --no-root --compile --no-interaction".to_owned()
             }
-            Manager::Pdm => format!("uv tool run pdm export --prod --no-hashes {FROM_EXPORT}"),
+            // uv is faster and compiles byte code, but PDM cannot export the lock files of its older versions.
+            Manager::Pdm => format!("{PDM} export --prod --no-hashes {FROM_EXPORT} || {PDM} sync --prod --no-self"),
             Manager::Pipenv => {
                 format!("[ -e Pipfile.lock ] || uv tool run pipenv lock; uv tool run pipenv requirements {FROM_EXPORT}")
             }
