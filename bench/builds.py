@@ -25,11 +25,12 @@ WHEELS = EXTRAS / "build-wheels"
 EXTRA_FILES = 35_000
 MIRROR = "http://10.78.0.254:8000"
 DOCKERFILE = """FROM python:3-slim
+COPY system /
 COPY wheels /wheels
 RUN for wheel in /wheels/*; do python3 -m zipfile -e $wheel /site; done && python3 -m compileall -q /site
-COPY shop /app
 WORKDIR /app
 ENV PYTHONPATH=/site DATABASE_URL=postgres://shop@172.17.0.1/postgres
+COPY shop /app
 """
 COMPOSE = """services:
   migrate: {image: shop, command: python3 manage.py migrate}
@@ -124,17 +125,20 @@ def by_regrow(count: int, extra_files: int, is_last_release: bool) -> Figures:
 def by_compose(count: int) -> Figures:
     copy_app()
     Path("Dockerfile").write_text(DOCKERFILE)
-    Path(".dockerignore").write_text("*\n!shop\n!wheels\n")
+    Path(".dockerignore").write_text("*\n!shop\n!system\n!wheels\n")
     Path("docker-compose.yaml").write_text(COMPOSE)
     shell(f"/usr/bin/python3 -m pip download -q --no-index -f {WHEELS} -d wheels -r shop/requirements.txt")
     shell("""echo 'ALLOWED_HOSTS = ["*"]' >>shop/shop/settings.py; install -d -o postgres db""")
+    # The base image has only the libraries of Python itself, and not those of its modules and of psycopg2.
+    libraries = "$(ldd /usr/lib/python3*/lib-dynload/*.so | grep -o ' /[^ ]*' | sort -u) /lib/*/libpthread.so.0 /lib/*/libresolv.so.2 /lib/*/libdl.so.2"
+    shell(f"mkdir system; cp -L --parents -t system {libraries}")
     postgres = f"runuser -u postgres -- {max(Path('/usr/lib/postgresql').iterdir())}/bin"
     shell(f"{postgres}/initdb -U shop db; echo 'host all all all trust' >db/pg_hba.conf")
     shell(f"{postgres}/pg_ctl -D db -l db/log -o '-h 0.0.0.0 -k .' start")
     deploy = "docker build -t shop . && docker-compose up -d"
     with own_docker():
         run(ROOT / "scripts/base-image.sh", "python:3-slim")
-        shell(deploy)
+        shell(f"{deploy} || ! docker-compose logs")
         return time_changes(count, ["sh", "-c", deploy], lambda: [get(port, "/") for port in (8001, 8002, 8003)])
 
 
