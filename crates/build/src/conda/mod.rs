@@ -43,6 +43,8 @@ pub enum CondaError {
     Checksum(String),
     #[error("there are no runtimes for the architecture {0}; build with `--build local`")]
     Architecture(&'static str),
+    #[error("the machine that builds trusts no certificate authority; install ca-certificates there")]
+    NoAuthorities,
     #[error("micromamba failed\n{0}")]
     Installer(String),
     #[error("cannot keep the installer: {0}")]
@@ -125,6 +127,9 @@ impl Channel {
 impl CondaError {
     /// The error of an installer that has failed with this output.
     pub fn of_output(output: &str) -> CondaError {
+        if output.contains("No CA certificates") {
+            return CondaError::NoAuthorities;
+        }
         let lines = Vec::from_iter(output.lines());
         let tail = lines[lines.len().saturating_sub(LINES_SHOWN)..].join("\n");
         if output.contains("Could not solve") { CondaError::NoSuchVersion(tail) } else { CondaError::Installer(tail) }

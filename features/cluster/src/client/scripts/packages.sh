@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs etcd, HAProxy, WireGuard's tools and iptables from the packages of the system, if they are missing.
+# Installs etcd, HAProxy, WireGuard's tools, iptables and the certificate authorities from the packages of the system, if they are missing.
 # shellcheck source=features/cluster/src/client/scripts/lib.sh
 . ./lib.sh
 take_turn
@@ -29,6 +29,11 @@ for pair in etcd:etcd-server haproxy:haproxy wg:wireguard-tools iptables:iptable
     echo "cannot install $name, so install it yourself: $(tail -n 1 $notes/log)" >&2
     status=1
 done
+# A minimal Debian has none. A cluster runs without them, but can fetch neither runtimes nor public certificates.
+if has apt-get && [ ! -s /etc/ssl/certs/ca-certificates.crt ]; then
+    echo "Installing ca-certificates"
+    install ca-certificates ca-certificates || echo "cannot install ca-certificates, which builds need" >&2
+fi
 if haproxy -v 2>/dev/null | grep -Eq '^HA-?Proxy version (1|2\.[0-5])\.'; then
     echo "this system's HAProxy is too old for domains; install 2.6 or later" >&2
     status=1
