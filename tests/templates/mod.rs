@@ -6,11 +6,12 @@ use crate::support::{Cluster, get, healthy, until};
 use regrow_testing::needs;
 use serde_json::Value;
 
-/// One program that stays, whose health is the absence of a file with its name.
+/// One program that stays, whose health is the absence of a file with its name. A check times out after its
+/// interval, and one slow check must not change what the templates get.
 const APP: &str = "cluster: shop
 services:
   app:
-    checks: [{script: [sh, -c, 'test ! -e sick-$INSTANCE'], interval: 100ms, rise: 1, fall: 1}]
+    checks: [{script: [sh, -c, 'test ! -e sick-$INSTANCE'], interval: 400ms, rise: 1, fall: 3}]
 groups:
   app:
     service: app
