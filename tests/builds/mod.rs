@@ -34,6 +34,20 @@ fn a_site_runs_without_a_channel() {
     run("builds/offline.sh", 1, &[], &[]);
 }
 
+#[test]
+fn a_deploy_warns_of_what_an_app_lacks() {
+    needs!(SCRIPT, "haproxy", "iconv", "iptables", "perl", "sqlite3");
+    run("builds/warnings.sh", 1, &[], &[]);
+}
+
+#[test]
+#[ignore = "an emulated VM needs the whole machine: `make soak` runs it"]
+fn a_build_has_its_own_control_group() {
+    needs!(SCRIPT, Installed("channel"));
+    let [vm, channel] = ["vm", "channel"].map(installed);
+    run("builds/systemd.sh", 1, &[], &[("VM", vm.as_os_str()), ("CHANNEL", channel.as_os_str())]);
+}
+
 mod long {
     use super::*;
 

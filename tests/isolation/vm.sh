@@ -1,9 +1,9 @@
 #!/bin/bash
 # Runs a script as root in a VM with Debian 13, systemd and cgroup v2, and passes on its output and exit code.
-# Usage: VM=FOLDER vm.sh SECONDS SCRIPT
+# Usage: VM=FOLDER vm.sh SECONDS SCRIPT [PATH…]
 #
 # FOLDER is `vm` of `scripts/install.sh soak`. SCRIPT is relative to the repository, and runs in an empty folder. It has `regrow`
-# from this PATH, and `tests` and `packaging` in $REPOSITORY. After SECONDS, the VM is stopped and the exit code is 124.
+# from this PATH, and `tests`, `packaging` and each further PATH in $REPOSITORY. After SECONDS, the VM is stopped and the exit code is 124.
 # The VM has one emulated CPU, 2 GiB of memory and no network device. Changes to its disk are discarded.
 set -euo pipefail
 seconds=${1:?a time limit in seconds} script=${2:?a script}
@@ -13,7 +13,7 @@ work=$(mktemp -d -p "$PWD")
 trap 'jobs -p | xargs -r kill; rm -rf "$work"' EXIT
 
 mkdir "$work/files"
-cp -r "$repository"/{tests,packaging} "$work/files"
+cp -r "$repository"/{tests,packaging} "${@:3}" "$work/files"
 strip -o "$work/files/regrow" "$(command -v regrow)"
 mkfs.ext4 -q -d "$work/files" "$work/files.disk" 2G >/dev/null
 

@@ -137,3 +137,37 @@ fn a_package_of_a_workspace_is_built_after_its_libraries() {
     let steps = Vec::from_iter(plan.build.steps.iter().map(|step| step.command.as_str()));
     assert_eq!(steps, ["cd ./ui && exec npm run build", "cd ./apps/shop && exec npm run build"]);
 }
+
+#[test]
+fn a_first_deploy_warns_of_what_the_app_lacks() {
+    for (folder, expected) in [
+        (format!("{VITE} + vite.config.js: base: '/blog/'").as_str(), "`base`"),
+        ("artisan + public/index.php", "APP_KEY"),
+        ("index.php + login.php: session_start();", "sessions"),
+        ("Gemfile + config/application.rb", "SECRET_KEY_BASE"),
+        ("index.html", "become public"),
+    ] {
+        assert!(detect(folder, "").expect(folder).0.advice.expect(folder).contains(expected), "{folder}");
+    }
+    for folder in [VITE, "index.php", "public/index.html"] {
+        assert_eq!(detect(folder, "").expect(folder).0.advice, None, "{folder}");
+    }
+}
+
+#[test]
+fn an_old_webpack_gets_a_node_that_can_run_it() {
+    for (version, expected) in [("^4.0.3", "16.*"), ("5.0.1", "22.*")] {
+        let scripts = r#""scripts": {"build": "react-scripts build"}"#;
+        let folder = format!(r#"package.json: {{{scripts}, "dependencies": {{"react-scripts": "{version}"}}}}"#);
+        let (_, plan) = detect(&folder, "").expect("a plan");
+        assert_eq!(plan.packages().find(|package| package.name == "nodejs").expect("Node").preferred, expected);
+    }
+}
+
+#[test]
+fn a_bot_needs_no_port() {
+    for (library, is_web) in [("discord.js", false), ("koa", true)] {
+        let folder = format!(r#"index.js + package.json: {{"dependencies": {{"{library}": "1"}}}}"#);
+        assert_eq!(detect(&folder, "").expect("a plan").0.is_web, is_web, "{library}");
+    }
+}
