@@ -82,6 +82,12 @@ mod long {
     }
 
     #[test]
+    fn a_local_build_installs_and_compiles_once() {
+        needs!(SCRIPT, Installed("channel"), Installed("build-wheels"), "haproxy", "iptables");
+        with_mirrors("builds/local.sh", "channel", "");
+    }
+
+    #[test]
     fn a_package_has_its_runtime() {
         needs!(SCRIPT, Installed("large-channel"), Installed("build-wheels"), "bwrap", "dpkg-deb");
         with_mirrors("builds/package.sh", "large-channel", "");
