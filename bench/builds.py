@@ -111,6 +111,7 @@ def by_regrow(count: int, extra_files: int, is_last_release: bool) -> Figures:
         add_dependency(extra_files)
     start_nodes(regrow)
     start(sys.executable, ROOT / "tests/builds/mirror.py", "8000", EXTRAS / "large-channel", "wheels")
+    until("the mirror responds", lambda: start("curl", "--noproxy", "*", MIRROR).wait() == 0, 0.1)
     shell(f"echo password | '{regrow}' secret set shop-db")
     if is_last_release:
         os.environ.update(PIP_INDEX_URL=f"{MIRROR}/pypi", PIP_TRUSTED_HOST="10.78.0.254")
