@@ -149,6 +149,11 @@ impl Snapshot {
         };
         Snapshot { view, node: node.clone(), leads: reconciler.leads() }
     }
+
+    /// Whether the view has other apps, or another state of one.
+    pub(super) fn is_behind(&self, view: &View) -> bool {
+        view.deploys.keys().ne(self.view.deploys.keys()) || view.deploy_states != self.view.deploy_states
+    }
 }
 
 impl Task {

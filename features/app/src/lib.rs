@@ -27,7 +27,9 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// Least time between two snapshots, and the longest in a cluster with deploys.
+/// Least time between two snapshots. Each step of a release waits for one.
+const GAP: Duration = Duration::from_millis(20);
+/// Longest time between two snapshots in a cluster with deploys.
 const TICK: Duration = Duration::from_millis(200);
 const IDLE_TICK: Duration = Duration::from_secs(60);
 
@@ -68,7 +70,7 @@ pub fn start(context: Arc<Context>, git: Arc<dyn GitSource>) -> Feature {
             regrow_agent::Task::new("unused-variables", context.agent.clone(), tasks::variables::run)
                 .every(tasks::variables::PERIOD)
                 .on_leader(),
-            regrow_agent::Task::new("deploys", (context, git), supervise).on_change(TICK),
+            regrow_agent::Task::new("deploys", (context, git), supervise).on_change(GAP),
         ],
         apis,
         ..Feature::default()
@@ -101,7 +103,19 @@ async fn supervise((context, git): (Arc<Context>, Arc<dyn GitSource>), mut ticke
             running.insert(name.clone(), Running { settings: wanted.cause.clone(), leads: *leads, tasks });
         }
         running.values_mut().for_each(|app| _ = app.tasks.propagate_panics().now_or_never());
-        ticker.ignore_instances(running.is_empty());
-        ticker.tick_within(if running.is_empty() { IDLE_TICK } else { TICK }).await;
+        let period = if running.is_empty() { IDLE_TICK } else { TICK };
+        let _ = tokio::time::timeout(period, wait_for_progress(&context, &mut ticker, snapshot)).await;
+    }
+}
+
+/// Waits until an app is added or removed, or its state has changed. A snapshot copies all releases, so other changes get none at once.
+async fn wait_for_progress(context: &Context, ticker: &mut Ticker, last: Arc<Snapshot>) -> Result<(), AgentError> {
+    ticker.ignore_instances(true);
+    loop {
+        ticker.tick_within(IDLE_TICK).await;
+        let last = last.clone();
+        if context.agent.inspect(move |reconciler| last.is_behind(reconciler.view())).await? {
+            return Ok(());
+        }
     }
 }
