@@ -16,7 +16,9 @@ write blog/Procfile 'web: gunicorn site.wsgi'
 has 'nothing migrates the database; add `release: ' plan blog
 write blog/photos/logo.png ''
 has 'photos has shipped files' plan blog
-sqlite3 blog/db.sqlite3 'create table posts (title)'
+sqlite3 blog/db.sqlite3 'pragma journal_mode = persist' 'create table posts (title)'
+test -s blog/db.sqlite3-journal
+has 'The shipped db.sqlite3 is used only' plan blog
 write blog/db.sqlite3-wal pages
 has 'db.sqlite3 is in use' exits 2 plan blog
 

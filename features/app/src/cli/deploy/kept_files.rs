@@ -8,6 +8,7 @@ use regrow_detect::SEED_FOLDER;
 use regrow_model::app::join;
 use regrow_model::spec::Spec;
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 
 /// The `data` of a new app; empty if it has no database.
 pub(super) fn find(files: &SourceFiles<'_>, member: &str) -> Vec<String> {
@@ -69,7 +70,10 @@ pub(super) fn move_to_seeds(slug: &mut Slug<'_>, spec: &Spec) -> Result<Vec<Stri
 /// Whether some of a database's content is in a file beside it. Source: sqlite.org/howtocorrupt.html, 1.3.
 fn has_journal(database: &SlugFile) -> bool {
     let SlugFile::File { path, .. } = database else { return false };
-    ["-wal", "-journal"]
-        .iter()
-        .any(|ending| std::fs::metadata(format!("{}{ending}", path.display())).is_ok_and(|file| file.len() > 0))
+    ["-wal", "-journal"].iter().any(|ending| {
+        let journal = PathBuf::from(format!("{}{ending}", path.display()));
+        // SQLite can end a transaction by zeroing the journal's header. Prisma leaves such files.
+        let is_finished = local_state::read_start(&journal, 1).is_some_and(|start| start == [0]);
+        journal.metadata().is_ok_and(|file| file.len() > 0) && !is_finished
+    })
 }

@@ -70,7 +70,7 @@ fn has_extension(path: &Path, extensions: &[&str]) -> bool {
     path.extension().is_some_and(|found| extensions.iter().any(|extension| found == *extension))
 }
 
-fn read_start(path: &Path, bytes: u64) -> Option<Vec<u8>> {
+pub(super) fn read_start(path: &Path, bytes: u64) -> Option<Vec<u8>> {
     let mut start = Vec::new();
     File::open(path).ok()?.take(bytes).read_to_end(&mut start).ok()?;
     Some(start)
