@@ -124,7 +124,10 @@ impl Manager {
                 "uv tool run 'poetry<3' install --only main --no-root --compile --no-interaction".to_owned()
             }
             // uv is faster and compiles byte code, but PDM cannot export the lock files of its older versions.
-            Manager::Pdm => format!("{PDM} export --prod --no-hashes {FROM_EXPORT} || {PDM} sync --prod --no-self"),
+            Manager::Pdm => format!(
+                "if {PDM} export --prod --no-hashes >/tmp/requirements.txt; then uv pip install -r /tmp/requirements.txt; \
+                 else {PDM} sync --prod --no-self; fi"
+            ),
             Manager::Pipenv => {
                 format!("[ -e Pipfile.lock ] || uv tool run pipenv lock; uv tool run pipenv requirements {FROM_EXPORT}")
             }
