@@ -4,10 +4,10 @@ use crate::domains::{self, published};
 use crate::dotenv::is_password;
 use crate::node::Node;
 use crate::project::Project;
-use crate::{Error, Severity, Variables};
+use crate::{Error, Severity, Variables, volumes};
+use regrow_model::Domain;
 use regrow_model::duration::Span;
-use regrow_model::spec::{TimeLimit, Volume};
-use regrow_model::{Domain, Name};
+use regrow_model::spec::TimeLimit;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -40,19 +40,6 @@ pub struct App<'a> {
     pub sets_secrets: bool,
     /// Its containers reach each other on any node, without publishing a port.
     pub may_spread: bool,
-}
-
-/// Keeps the value of a variable as a secret, and returns what the spec says in its place.
-pub(crate) fn secret(project: &Project<'_>, service: &Node, variable: &str, value: &str) -> Result<Value, Error> {
-    let name = format!("{}-{}-{variable}", project.name, service.key).to_ascii_lowercase().replace('.', "_");
-    let name =
-        Name::shortened(&name).map_err(|error| service.invalid(&format!("{variable} needs a secret, and {error}")))?;
-    match project.secrets.borrow_mut().insert(name.clone(), value.to_owned()) {
-        Some(other) if other != value => {
-            Err(service.invalid(&format!("two variables would become the secret `{name}`")))
-        }
-        Some(_) | None => Ok(json!({"secret": name})),
-    }
 }
 
 pub(crate) fn complete(project: &Project<'_>, app: &App<'_>, spec: &mut Value) -> Result<(), Error> {
@@ -104,7 +91,7 @@ pub(crate) fn external_names(project: &Project<'_>, spec: &Value) -> Vec<String>
     let mut names = Vec::new();
     for (name, _) in &project.services {
         let group = &spec["groups"][name];
-        names.extend(volumes(group).filter(|volume| !volume.is_path()).map(|volume| volume.source));
+        names.extend(volumes::of_group(group).filter(|volume| !volume.is_path()).map(|volume| volume.source));
         names.extend(group["networks"].as_array().into_iter().flatten().filter_map(Value::as_str).map(str::to_owned));
     }
     names.retain(|name| name != "host" && !name.starts_with(&format!("{}_", project.name)));
@@ -135,20 +122,16 @@ pub(crate) fn note_empty_volumes(project: &Project<'_>, name_in_compose: Option<
 
 /// Gives a database the time to initialise that a spec without `health_within` would give it.
 fn allow_initialisation(group: &mut Value) {
-    let is_database = group["domain"].is_null() && volumes(group).any(|volume| volume.is_data());
+    let is_database = group["domain"].is_null() && volumes::of_group(group).any(|volume| volume.is_data());
     let within = serde_json::from_value::<Span>(group["update"]["health_within"].clone());
     if is_database && within.is_ok_and(|within| within.0 < TimeLimit::HealthWithin.with_data()) {
         group["update"]["health_within"] = json!(Span(TimeLimit::HealthWithin.with_data()));
     }
 }
 
-pub(crate) fn volumes(group: &Value) -> impl Iterator<Item = Volume> {
-    group["volumes"].as_array().into_iter().flatten().filter_map(|volume| volume.as_str()?.parse().ok())
-}
-
 /// Whether a group mounts nothing that only one node has.
 fn can_move(group: &Value) -> bool {
-    volumes(group).all(|volume| volume.read_only && volume.source.starts_with('.'))
+    volumes::of_group(group).all(|volume| volume.read_only && volume.source.starts_with('.'))
 }
 
 /// Lets a group run on any node if it can. Its name leads there because it is a service.

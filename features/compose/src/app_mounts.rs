@@ -13,7 +13,7 @@ const PLACEHOLDERS: [&str; 3] = [".gitkeep", ".keep", ".gitignore"];
 
 pub(crate) fn adapt(project: &Project<'_>, app: &App<'_>, service: &Node, group: &mut Value) {
     let Some(node) = service.get("volumes") else { return };
-    let mut volumes = Vec::from_iter(crate::app::volumes(group));
+    let mut volumes = Vec::from_iter(crate::volumes::of_group(group));
     let context = service.get("build").and_then(image_build::context);
     for mount in volumes.clone().into_iter().filter(|volume| volume.is_path() && !volume.read_only) {
         let Some(path) = join("", &mount.source).filter(|path| is_shipped(app, path)) else { continue };

@@ -2,8 +2,9 @@
 
 use crate::node::Node;
 use crate::project::Project;
-use crate::{Error, Severity, Variables, app, dotenv, variables};
-use serde_json::Value;
+use crate::{Error, Severity, Variables, dotenv, variables};
+use regrow_model::Name;
+use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
 const BAD_NAME: &str = "A variable is left out: names have letters, digits, `_`, `.` and `-`, begin with a letter or \
@@ -47,7 +48,7 @@ pub(crate) fn variables(project: &Project<'_>, service: &Node) -> Result<Value, 
         let is_secret = project.is_app && !public.contains(name.as_str()) && !dotenv::is_common(name, value);
         Ok((
             name.clone(),
-            if is_secret { app::secret(project, service, name, value)? } else { variables::escape(value).into() },
+            if is_secret { secret(project, service, name, value)? } else { variables::escape(value).into() },
         ))
     };
     all.iter().map(entry).collect()
@@ -118,4 +119,17 @@ fn is_allowed(name: &str) -> bool {
     name.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
         && name.chars().all(|c| c.is_ascii_alphanumeric() || "_.-".contains(c))
         && name != "REGROW_NODE"
+}
+
+/// Keeps the value of a variable as a secret, and returns what the spec says in its place.
+fn secret(project: &Project<'_>, service: &Node, variable: &str, value: &str) -> Result<Value, Error> {
+    let name = format!("{}-{}-{variable}", project.name, service.key).to_ascii_lowercase().replace('.', "_");
+    let name =
+        Name::shortened(&name).map_err(|error| service.invalid(&format!("{variable} needs a secret, and {error}")))?;
+    match project.secrets.borrow_mut().insert(name.clone(), value.to_owned()) {
+        Some(other) if other != value => {
+            Err(service.invalid(&format!("two variables would become the secret `{name}`")))
+        }
+        Some(_) | None => Ok(json!({"secret": name})),
+    }
 }

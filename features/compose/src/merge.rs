@@ -1,13 +1,10 @@
 //! Override files and `extends`. Source: the Compose Specification, "Merge" and "extends".
 
-use crate::{Error, Input, first_format, yaml};
+use crate::yaml::{self, OVERRIDE, RESET};
+use crate::{Error, Input, first_format};
 use regrow_model::limits::SPEC_BYTES_MAX;
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
-
-/// The parser wraps a value with one of these tags in a map with this key.
-pub(crate) const RESET: &str = "!reset";
-pub(crate) const OVERRIDE: &str = "!override";
 
 const EXTENDS_MAX: usize = 16;
 /// Keys whose lists replace those of the base.

@@ -5,9 +5,15 @@ use crate::node::Node;
 use crate::project::{Project, slug};
 use crate::variables::escape;
 use regrow_model::spec::Volume;
+use serde_json::Value;
 
 /// Options of the short form that are translated, or have no effect on Linux.
 const OPTIONS: [&str; 6] = ["ro", "rw", "cached", "delegated", "consistent", "rprivate"];
+
+/// The volumes of a group that is translated already.
+pub(crate) fn of_group(group: &Value) -> impl Iterator<Item = Volume> {
+    group["volumes"].as_array().into_iter().flatten().filter_map(|volume| volume.as_str()?.parse().ok())
+}
 
 pub(crate) fn translate(project: &Project<'_>, group: &str, service: &Node) -> Vec<Volume> {
     let mut volumes: Vec<Volume> = Vec::new();

@@ -1,11 +1,14 @@
 //! Parses YAML with anchors and merge keys. Every scalar except null stays text, so `1.10` and `no` keep their spelling.
 
 use crate::Error;
-use crate::merge::{OVERRIDE, RESET};
 use granit_parser::{Event, Parser, ScalarStyle};
 use regrow_model::limits::{SPEC_BYTES_MAX, SPEC_DEPTH_MAX};
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
+
+/// The parser wraps a value with one of these tags in a map with this key.
+pub(crate) const RESET: &str = "!reset";
+pub(crate) const OVERRIDE: &str = "!override";
 
 pub(crate) fn parse(text: &str) -> Result<Value, Error> {
     // The anchor and the items of each unfinished collection. In a map, keys and values alternate.
