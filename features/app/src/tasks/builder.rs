@@ -1,7 +1,7 @@
 //! Turns the next queued commit into a release, and keeps the files in the store that releases need.
 
 use super::checkout;
-use super::server_build::ServerBuildError;
+use super::server_build::{FailedBuild, ServerBuildError};
 use crate::client::FileError;
 use crate::client::pipe::blocking;
 use crate::client::sites;
@@ -33,8 +33,8 @@ pub enum BuildError {
     Agent(#[from] AgentError),
     #[error(transparent)]
     Ended(#[from] tokio::task::JoinError),
-    #[error("{error}\n{output}")]
-    OnServer { error: Box<ServerBuildError>, output: String },
+    #[error(transparent)]
+    OnServer(#[from] FailedBuild),
     #[error("{error}")]
     Git { error: Box<dyn std::error::Error + Send + Sync>, is_retryable: bool },
 }
@@ -57,7 +57,7 @@ impl BuildError {
             BuildError::Files(error) => error.is_retryable(),
             BuildError::Git { is_retryable, .. } => *is_retryable,
             BuildError::Agent(_) => true,
-            BuildError::OnServer { error, .. } => matches!(**error, ServerBuildError::Agent(_)),
+            BuildError::OnServer(failed) => matches!(*failed.error, ServerBuildError::Agent(_)),
             BuildError::Source(_)
             | BuildError::Release(_)
             | BuildError::OnNode { .. }

@@ -9,6 +9,14 @@ use regrow_model::duration::Span;
 use regrow_model::observed::WorldError;
 use regrow_text::size;
 
+/// The failed build of a commit, with the end of its output.
+#[derive(Debug, thiserror::Error)]
+#[error("{error}\n{output}")]
+pub struct FailedBuild {
+    pub(crate) error: Box<ServerBuildError>,
+    pub(crate) output: String,
+}
+
 /// Nothing that runs has changed. No message has a secret.
 #[derive(Debug, thiserror::Error)]
 #[expect(missing_docs, reason = "the messages say what the variants and their fields are")]

@@ -20,9 +20,8 @@ mod step;
 pub(crate) mod workspace;
 
 pub(crate) use architectures::build;
-pub use error::ServerBuildError;
+pub use error::{FailedBuild, ServerBuildError};
 
-use super::builder::BuildError;
 use crate::client::pipe::blocking;
 use crate::context::Context;
 use log::BuildLog;
@@ -35,7 +34,7 @@ use regrow_model::app::Tree;
 const TAIL_BYTES_MAX: usize = 1_200;
 
 /// Builds the tree of a commit if it has a plan.
-pub async fn of_commit(context: &Context, inputs: &ReleaseInputs, tree: Tree) -> Result<Tree, BuildError> {
+pub async fn of_commit(context: &Context, inputs: &ReleaseInputs, tree: Tree) -> Result<Tree, FailedBuild> {
     if !tree.entries.contains_key(BuildPlan::FILE) {
         return Ok(tree);
     }
@@ -56,5 +55,5 @@ pub async fn of_commit(context: &Context, inputs: &ReleaseInputs, tree: Tree) ->
         tail
     };
     let (built, output) = tokio::join!(building, keeping);
-    built.map_err(|error| BuildError::OnServer { error: Box::new(error), output })
+    built.map_err(|error| FailedBuild { error: Box::new(error), output })
 }
