@@ -33,8 +33,9 @@ const LIBRARIES: [(&str, &str); 6] = [
 /// Words of a command, and the dependencies that are installed for them if the app lacks those.
 const SERVERS: [(&str, &str); 3] =
     [("gunicorn", "gunicorn"), ("uvicorn", "uvicorn"), (frameworks::DJANGO_LOADER, "whitenoise")];
-/// uv reads none of pip's variables.
-const PIP_VARIABLES: [(&str, &str); 3] = [
+/// uv and PDM read none of pip's variables.
+const PIP_VARIABLES: [(&str, &str); 4] = [
+    ("PIP_INDEX_URL", "PDM_PYPI_URL"),
     ("PIP_INDEX_URL", "UV_INDEX_URL"),
     ("PIP_EXTRA_INDEX_URL", "UV_EXTRA_INDEX_URL"),
     ("PIP_TRUSTED_HOST", "UV_INSECURE_HOST"),
@@ -51,7 +52,7 @@ pub(super) fn plan(source: &Source<'_>, usage: &Usage, plan: &mut BuildPlan) -> 
     plan.export(r#"VIRTUAL_ENV=/app/.venv PATH="/app/.venv/bin:$PATH" UV_PYTHON=/app/.venv/bin/python UV_NO_SYNC=1"#);
     plan.export("UV_PYTHON_DOWNLOADS=never UV_COMPILE_BYTECODE=1 UV_LINK_MODE=copy");
     plan.exports
-        .extend(PIP_VARIABLES.map(|(of_pip, of_uv)| format!(r#"[ -z "${of_pip}" ] || export {of_uv}="${of_pip}""#)));
+        .extend(PIP_VARIABLES.map(|(of_pip, other)| format!(r#"[ -z "${of_pip}" ] || export {other}="${of_pip}""#)));
     let needed =
         LIBRARIES.iter().filter(|(name, _)| project.depends_on(name) && !project.depends_on(&format!("{name}-binary")));
     needed.for_each(|(_, library)| plan.add_to_runtime(Package::any(library)));
