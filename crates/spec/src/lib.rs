@@ -13,12 +13,13 @@ mod near;
 mod schema;
 mod shape;
 mod short_forms;
+mod surge;
 mod tree;
 mod validate;
 mod yaml;
 
 pub use diagnostic::Diagnostic;
-pub use load::{SourceFile, load, load_as, load_with_copy, load_within};
+pub use load::{AppSpec, SourceFile, load, load_app, load_as, load_within};
 pub use lookalike::doubts;
 pub use schema::schema;
 pub use validate::is_free_variable;

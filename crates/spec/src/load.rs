@@ -9,7 +9,7 @@ use regrow_model::limits::{DIAGNOSTICS_MAX, OBJECTS_MAX, SPEC_BYTES_MAX, SPEC_FI
 use regrow_model::spec::Spec;
 use regrow_model::spec::quoted::quoted;
 use serde_json::{Map, Value as Json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// One file of a spec.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,6 +18,16 @@ pub struct SourceFile {
     pub name: String,
     /// Its text.
     pub text: String,
+}
+
+/// The spec of an app, before the defaults of its edition.
+pub struct AppSpec {
+    /// For a copy, with the keys of `copies`.
+    pub spec: Spec,
+    /// For a copy, the spec without those keys.
+    pub original: Option<Spec>,
+    /// The groups to which [`regrow_model::app::Rules::surge`] applies.
+    pub may_surge: BTreeSet<Name>,
 }
 
 /// Reads a whole spec, given as one file or as the files of a folder, and checks all that can be known without the
@@ -43,16 +53,20 @@ pub fn load_as(files: &[SourceFile], stage: Option<&str>) -> Result<Spec, Vec<Di
     read(files, SPEC_NODES_MAX, stage)
 }
 
-/// The spec of an app and that of its copy, from one parse.
-pub fn load_with_copy(files: &[SourceFile], stage: &str) -> Result<(Spec, Spec), Vec<Diagnostic>> {
+/// The spec of an app. With a `stage`, that of its copy and that of the app itself, from one parse.
+pub fn load_app(files: &[SourceFile], stage: Option<&str>) -> Result<AppSpec, Vec<Diagnostic>> {
     let (root, wrong) = parse(files, SPEC_NODES_MAX)?;
-    let copy = checked(files, root.clone(), Some(stage), wrong)?;
-    Ok((checked(files, root, None, Wrongs::default())?, copy))
+    if stage.is_none() {
+        return checked(files, root, None, wrong);
+    }
+    let copy = checked(files, root.clone(), stage, wrong)?;
+    let original = checked(files, root, None, Wrongs::default())?;
+    Ok(AppSpec { original: Some(original.spec), ..copy })
 }
 
 fn read(files: &[SourceFile], values: usize, stage: Option<&str>) -> Result<Spec, Vec<Diagnostic>> {
     let (root, wrong) = parse(files, values)?;
-    checked(files, root, stage, wrong)
+    Ok(checked(files, root, stage, wrong)?.spec)
 }
 
 /// The merged tree of all files, and the errors of the merge.
@@ -86,7 +100,7 @@ fn checked(
     mut root: Node,
     stage: Option<&str>,
     mut wrong: Wrongs,
-) -> Result<Spec, Vec<Diagnostic>> {
+) -> Result<AppSpec, Vec<Diagnostic>> {
     copies::select(&mut root, stage, &mut wrong);
     let variables = app::variables(&root);
     app::expand(&mut root, &mut wrong);
@@ -96,9 +110,9 @@ fn checked(
         let whole = wrong.is_empty();
         validate::check(&spec, &At::root(&root), whole, &mut wrong);
         if wrong.is_empty() {
-            short_forms::complete(&mut spec, &At::root(&root));
+            let may_surge = short_forms::complete(&mut spec, &At::root(&root));
             app::complete(&mut spec, &variables);
-            return Ok(spec);
+            return Ok(AppSpec { spec, original: None, may_surge });
         }
     }
     Err(told(files, wrong))

@@ -3,11 +3,12 @@
 //! It works on the tree, in which values keep their places: an error in what they stand for points at the user's own line.
 
 use super::diagnostic::{Wrong, Wrongs};
+use super::surge;
 use super::tree::At;
 use super::tree::{Member, Node, Position, Scalar, Value};
 use regrow_model::Name;
 use regrow_model::spec::{CheckKind, Group, Https, Route, Spec, TimeLimit};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Moves `check` and `domain` of each group to a service and a route.
 pub(super) fn expand(root: &mut Node, wrong: &mut Wrongs) {
@@ -58,8 +59,8 @@ fn expand_group(group: &mut Member, services: &mut Section, routes: &mut Section
     }
 }
 
-/// Gives the checks and groups of a valid spec the defaults that follow from its routes.
-pub(super) fn complete(spec: &mut Spec, root: &At<'_>) {
+/// Gives the checks and groups of a valid spec the defaults that follow from its routes. Returns [`crate::AppSpec::may_surge`].
+pub(super) fn complete(spec: &mut Spec, root: &At<'_>) -> BTreeSet<Name> {
     let mut routes: BTreeMap<&Name, &Route> = BTreeMap::new();
     for (name, route) in &spec.routes {
         // The route of the service's own name comes first.
@@ -88,17 +89,11 @@ pub(super) fn complete(spec: &mut Spec, root: &At<'_>) {
         if group.once {
             group.size = 0;
         }
-        let has_domain = group.service.as_ref().and_then(|it| routes.get(it)).is_some_and(|it| it.port.is_none());
-        let is_single = group.size == 1 && group.placement.per_node.is_none();
-        let can_run_twice = !group.has_data() && !group.at_most_one && group.node_ports().fixed().is_none();
-        let is_said = |key| written.get(name.as_str()).is_some_and(|at| at.get("update").get(key).is_written());
-        if has_domain && is_single && can_run_twice && !is_said("max_surge") && !is_said("max_unavailable") {
-            (group.update.max_surge, group.update.max_unavailable) = (1, 0);
-        }
         if let Some(at) = written.get(name.as_str()).filter(|_| group.has_data()) {
             group.explicit_limits = explicit_limits(group, at);
         }
     }
+    surge::complete(&mut spec.groups, &routes, &root.get("groups"))
 }
 
 /// See [`Group::explicit_limits`].

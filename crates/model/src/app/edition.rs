@@ -33,6 +33,8 @@ pub struct Rules {
     pub server_builds: bool,
     /// Compose's override file is read, and a service with `restart: on-failure` runs.
     pub compose_defaults: bool,
+    /// A larger group with a domain runs one additional instance during an update.
+    pub surge: bool,
 }
 
 /// A number that names no edition.
@@ -53,6 +55,7 @@ impl Edition {
                 sandbox: true,
                 server_builds: true,
                 compose_defaults: true,
+                surge: true,
             },
         }
     }

@@ -1,8 +1,7 @@
 //! The specs that an agent has parsed last. The plan of an upload, its check and its release all need the same one.
 
 use regrow_model::Digest;
-use regrow_model::spec::Spec;
-use regrow_spec::{Diagnostic, SourceFile};
+use regrow_spec::{AppSpec, Diagnostic, SourceFile};
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -11,33 +10,25 @@ const SPECS_KEPT: usize = 4;
 
 /// Clones share their entries.
 #[derive(Clone, Default)]
-pub struct SpecCache(Arc<Mutex<VecDeque<Arc<ParsedSpec>>>>);
+pub struct SpecCache(Arc<Mutex<VecDeque<ParsedSpec>>>);
 
-pub(super) struct ParsedSpec {
+struct ParsedSpec {
     /// The digest of its files and its stage.
     id: Digest,
-    pub(super) spec: Spec,
-    /// For a copy, the spec without the keys of `copies`.
-    pub(super) original: Option<Spec>,
+    spec: Arc<AppSpec>,
 }
 
 impl SpecCache {
-    pub(super) fn parse(&self, files: &[SourceFile], stage: Option<&str>) -> Result<Arc<ParsedSpec>, Vec<Diagnostic>> {
+    pub(super) fn parse(&self, files: &[SourceFile], stage: Option<&str>) -> Result<Arc<AppSpec>, Vec<Diagnostic>> {
         let id = Digest::of_json(&(stage, Vec::from_iter(files.iter().map(|file| &file.text))));
         let entries = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(known) = entries().iter().find(|known| known.id == id) {
-            return Ok(known.clone());
+            return Ok(known.spec.clone());
         }
         tracing::debug!("parsing the spec {}", id.short());
-        let parsed = Arc::new(match stage {
-            None => ParsedSpec { id, spec: regrow_spec::load(files)?, original: None },
-            Some(stage) => {
-                let (original, spec) = regrow_spec::load_with_copy(files, stage)?;
-                ParsedSpec { id, spec, original: Some(original) }
-            }
-        });
+        let parsed = Arc::new(regrow_spec::load_app(files, stage)?);
         let mut entries = entries();
-        entries.push_front(parsed.clone());
+        entries.push_front(ParsedSpec { id, spec: parsed.clone() });
         entries.truncate(SPECS_KEPT);
         Ok(parsed)
     }

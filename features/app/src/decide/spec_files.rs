@@ -31,6 +31,11 @@ pub(super) fn take(
     inputs.choose_edition(spec.edition)?;
     let ReleaseInputs { cluster, wanted, settings, .. } = &*inputs;
     check_sections(cluster.as_ref(), wanted.source, &spec)?;
+    if settings.rules.surge {
+        for (_, group) in spec.groups.iter_mut().filter(|(name, _)| parsed.may_surge.contains(*name)) {
+            group.update.max_surge = 1;
+        }
+    }
     if let Some(original) = &parsed.original {
         copy::make(wanted, original, &mut spec)?;
     }
@@ -155,4 +160,33 @@ fn described(errors: ResolveErrors, files: usize) -> SourceError {
         );
     }
     SourceError::Spec(lines)
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::decide::rollout_tests::{Shop, files};
+
+    #[test]
+    fn a_larger_site_gets_an_additional_instance_only_in_edition_2_and_where_it_fits() {
+        for (edition, keys, max_surge, max_unavailable) in [
+            (2, "domain: a.test, size: 3", 1, 1),
+            (2, "domain: a.test, size: 3, update: {health_within: 1m}", 1, 1),
+            (1, "domain: a.test, size: 3", 0, 1),
+            (1, "domain: a.test, size: 1", 1, 0),
+            (2, "domain: a.test, size: 1", 1, 0),
+            (2, "domain: a.test, size: 2", 0, 1),
+            (2, "check: /up, size: 3", 0, 1),
+            (2, "domain: a.test, size: 3, update: {max_surge: 0}", 0, 1),
+            (2, "domain: a.test, size: 3, update: {max_unavailable: 2}", 0, 2),
+            (2, "domain: a.test, size: 3, data: ['db/${SLOT}']", 0, 1),
+            (2, "domain: a.test, size: 3, port: 8000-8002", 0, 1),
+            (2, "domain: a.test, size: 3, placement: {spread: node}", 0, 1),
+            (2, "domain: a.test, size: 3, needs: {memory_mib: 512}", 0, 1),
+        ] {
+            let spec = format!("app: shop, edition: {edition}, groups: {{web: {{command: [a], {keys}}}}}");
+            let build = Shop::new("").build(&files(&spec, &[])).expect(&spec);
+            let update = &build.resolved.spec.groups.values().next().expect("a group").update;
+            assert_eq!((update.max_surge, update.max_unavailable), (max_surge, max_unavailable), "{spec}");
+        }
+    }
 }
