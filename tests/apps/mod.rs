@@ -36,6 +36,12 @@ fn each_command_touches_only_its_app() {
 }
 
 #[test]
+fn a_larger_site_has_an_additional_instance_during_an_update() {
+    needs!(SCRIPT, "haproxy", "perl", "wrk");
+    run("apps/surge.sh", 1, &[], &[]);
+}
+
+#[test]
 fn variables_belong_to_a_release() {
     needs!(SCRIPT, "busybox", "haproxy");
     run("apps/variables.sh", 1, &[], &[]);
