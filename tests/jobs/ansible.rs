@@ -298,6 +298,7 @@ fn webhooks() {
     assert!((400..500).contains(&send(&wrong[..wrong.len() - 1]).0));
     let id = serde_json::from_str::<Value>(&first).expect("JSON")["id"].as_str().expect("an id").to_owned();
     assert_eq!(site.recap(&id).as_object().expect("hosts").len(), HOSTS_EACH);
-    let runs: Value = serde_json::from_str(&site.cluster.ok(&["job", "runs", "--json"])).expect("JSON");
+    let runs: Value =
+        serde_json::from_str(&site.cluster.ok(&["job", "runs", "ansible-update-code", "--json"])).expect("JSON");
     assert_eq!(runs.as_array().map(Vec::len), Some(1), "{runs}");
 }
