@@ -1,6 +1,6 @@
 #!/bin/bash
 # In edition 2, a site of three has a fourth instance during an update. No request fails, also in a rollback, and three remain.
-# shellcheck source=tests/apps/lib.sh
+# shellcheck source=tests/apps/lib.sh disable=SC2119
 . "$REPOSITORY/tests/apps/lib.sh"
 
 own_node 1
