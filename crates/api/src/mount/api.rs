@@ -28,6 +28,8 @@ pub struct Dialect {
     pub refuse: fn(crate::wire::Refusal) -> axum::response::Response,
     /// They expect a local agent without TLS, also in a cluster with keys. They need the same credentials.
     pub is_plain_on_loopback: bool,
+    /// They send an empty `Authorization: Basic` even without a password, so only their certificate or their user counts.
+    pub ignores_authorization: bool,
 }
 
 /// How an API keeps out requests that a web page of another origin sends from a user's browser.

@@ -17,10 +17,13 @@ use std::convert::Infallible;
 /// Largest body of a form, which anybody may send.
 pub const FORM_BYTES_MAX: usize = 16 << 10;
 
-/// Whether the body is an image, the files of an app, the input of a shell, the messages of a worker or a result of a build.
-/// These have limits of their own.
+/// Whether the body is an image, the files of an app, the input of a shell, the messages of a worker, a result of a build or
+/// a part of a backup. These have limits of their own.
 pub(super) fn is_archive(request: &Request) -> bool {
     let path = request.uri().path();
+    if path.starts_with("/api/backup-repositories/") {
+        return true;
+    }
     request.method() == Method::PUT
         && ["/api/docker/", "/api/apps/", "/api/shells/", "/api/uplink", "/cache/cas/"]
             .iter()

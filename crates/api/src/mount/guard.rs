@@ -50,11 +50,13 @@ pub(super) async fn check(
     let (method, uri) = (request.method(), request.uri());
     let line = RequestLine { method, path: uri.path(), query: uri.query().unwrap_or("") };
     let asked = permissions.asked(line).unwrap_or(UNKNOWN);
+    let dialect = dialect_of(&dialects, uri);
+    let ignores_authorization = dialect.is_some_and(|dialect| dialect.ignores_authorization);
+    let credentials = if ignores_authorization { Credentials::default() } else { Credentials::of(request.headers()) };
     let (caller, from) = match request.extensions().get::<Peer>() {
-        Some(peer) => (guard.caller(peer, Credentials::of(request.headers())), Source::of("http", peer)),
+        Some(peer) => (guard.caller(peer, credentials), Source::of("http", peer)),
         None => (guard.without_peer(), Source { api: "http", remote: None }),
     };
-    let dialect = dialect_of(&dialects, uri);
     let token = dialect.filter(|_| guard.asks_for_credentials()).and_then(|it| (it.token)(uri, request.headers()));
     let caller = token.map_or(caller, |token| guard.token_holder(&token));
     let page = browsers.iter().find(|(prefix, _)| is_below(prefix, uri.path())).map(|(_, page)| *page);

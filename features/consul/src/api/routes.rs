@@ -73,6 +73,7 @@ pub fn api(consul: Consul) -> Api {
             token,
             refuse: |refusal| Error::from(refusal).into_response(),
             is_plain_on_loopback: true,
+            ignores_authorization: false,
         })
         .route("/v1/agent/self", get(agent::own))
         .route("/v1/agent/members", get(agent::members))
