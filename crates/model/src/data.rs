@@ -13,6 +13,9 @@ const TEXT_EXTENSIONS: [&str; 5] = ["csv", "json", "txt", "yaml", "yml"];
 /// The same for these. No database truncates its file to nothing.
 const DATABASE_EXTENSIONS: [&str; 6] = ["db", "db3", "duckdb", "rdb", "sqlite", "sqlite3"];
 
+/// SQLite keeps these files beside a database. Source: sqlite.org/tempfiles.html.
+pub const JOURNAL_SUFFIXES: [&str; 3] = ["-journal", "-shm", "-wal"];
+
 /// Containers often mount these without `:ro`, and keep nothing there.
 const SYSTEM_PATHS: [&str; 5] = ["/dev", "/proc", "/sys", "/etc/localtime", "/etc/timezone"];
 

@@ -9,8 +9,8 @@ use std::io;
 use std::path::Path;
 use std::sync::Mutex;
 
-/// Its value is a [`Marker`] as JSON.
-const ATTRIBUTE: &str = "user.regrow.data";
+/// The extended attribute that has the identity of data. Its value is a [`Marker`] as JSON.
+pub const ATTRIBUTE: &str = "user.regrow.data";
 /// No file has this attribute.
 const PROBE: &str = "user.regrow.probe";
 const MARKER_BYTES_MAX: usize = 256;

@@ -5,6 +5,8 @@ mod inspect;
 mod marker;
 mod ownership;
 
+pub use marker::ATTRIBUTE as MARKER_ATTRIBUTE;
+
 use crate::blocking;
 use crate::clock::now;
 use crate::error::{error, io_error};
@@ -72,6 +74,30 @@ impl LocalData<'_> {
             BackingFiles::Path(path) => Some(path),
             BackingFiles::HiddenVolume | BackingFiles::NoVolume => None,
         }
+    }
+
+    /// The path of a location's files without links, which need not exist. It follows no link that an app can have made.
+    pub async fn real_path(self, location: &str) -> Result<PathBuf, WorldError> {
+        match self.storage(location).await? {
+            BackingFiles::Path(path) => Ok(blocking(move || crate::sandbox::trusted_path(&path)).await??),
+            BackingFiles::NoVolume => Err(error(WorldErrorKind::NotFound, "Docker has no such volume")),
+            BackingFiles::HiddenVolume => Err(error(
+                WorldErrorKind::Refused,
+                "the agent cannot see a volume with a driver or options; set `backup: false` in its group",
+            )),
+        }
+    }
+
+    /// The same for a location that is to get restored files. It creates the volume, or the folders above the path.
+    pub async fn path_for_restore(self, location: &str) -> Result<PathBuf, WorldError> {
+        if !location.starts_with('/') {
+            self.providers.containers.create_volume(location).await?;
+        }
+        let path = self.real_path(location).await?;
+        let parent = path.parent().unwrap_or(&path).to_owned();
+        let created = blocking(move || LinkPolicy::RootOwned.create_folder(&parent)).await?;
+        created.map_err(|source| io_error("cannot create the folder above it", &source))?;
+        Ok(path)
     }
 
     /// The bytes that a location takes on its disk. `None`: it cannot be read, or not before the `deadline`.

@@ -6,16 +6,13 @@ use crate::sandbox::LinkPolicy;
 use crate::walk;
 use regrow_control::features::data::verdict::Content;
 use regrow_model::Workload;
-use regrow_model::data::{DataKind, DataLocation, ExpectedData};
+use regrow_model::data::{DataKind, DataLocation, ExpectedData, JOURNAL_SUFFIXES};
 use regrow_model::observed::{WorldError, WorldErrorKind};
 use rustix::fs::{AtFlags, CWD, Gid, Mode, Uid, chmod, chown, chownat, lstat, stat};
 use rustix::process::geteuid;
 use std::io;
 use std::ops::ControlFlow;
 use std::path::Path;
-
-/// SQLite keeps these files beside a database. Source: sqlite.org/tempfiles.html.
-const JOURNAL_SUFFIXES: [&str; 3] = ["-journal", "-shm", "-wal"];
 
 /// The user and the group that an instance runs as.
 #[derive(Clone, Copy, Debug)]

@@ -6,6 +6,7 @@
 //! Design: `docs/design/0076-sandbox.md`.
 
 mod built_layers;
+mod data_tree;
 mod error;
 mod etc;
 mod firewall;
@@ -18,6 +19,7 @@ mod trusted_path;
 mod written;
 
 pub use built_layers::BuiltLayers;
+pub use data_tree::DataTree;
 pub use firewall::{FirewallLease, Leases, SandboxFirewall};
 pub use layer::Layer;
 pub use links::{LinkPolicy, PinnedPath};

@@ -1,7 +1,7 @@
 //! Mounts that are taken from the node's files, and attached in the root of a sandbox. Source: open_tree(2), mount_setattr(2).
 
 use super::error::{SandboxError, cannot};
-use nix::libc::{self, MOUNT_ATTR_NODEV, MOUNT_ATTR_NOSUID, MOUNT_ATTR_RDONLY};
+use nix::libc::{self, MOUNT_ATTR_NODEV, MOUNT_ATTR_NOSUID, MOUNT_ATTR_NOSYMFOLLOW, MOUNT_ATTR_RDONLY};
 use rustix::fs::{CWD, Mode, OFlags, ResolveFlags, openat2};
 use rustix::mount::{MountFlags, MoveMountFlags, OpenTreeFlags, mount, move_mount, open_tree};
 use std::ffi::CStr;
@@ -16,6 +16,8 @@ pub(super) enum MountMode {
     ReadOnly,
     Writable,
     Device,
+    /// Writable, and no link in it is followed.
+    NoLinks,
 }
 
 /// A file or folder of the node with the mounts below it, not yet attached.
@@ -49,6 +51,10 @@ impl BindMount {
 
     pub(super) fn attach(&self) -> Result<(), SandboxError> {
         self.create_target().map_err(cannot("create", &self.target))?;
+        self.attach_to_existing()
+    }
+
+    pub(super) fn attach_to_existing(&self) -> Result<(), SandboxError> {
         let flags = MoveMountFlags::MOVE_MOUNT_F_EMPTY_PATH | MoveMountFlags::MOVE_MOUNT_T_SYMLINKS;
         move_mount(&self.source, "", CWD, &self.target, flags).map_err(cannot("mount", &self.target))
     }
@@ -88,6 +94,7 @@ fn restrict(mount: &File, mode: MountMode) -> io::Result<()> {
         MountMode::ReadOnly => MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV | MOUNT_ATTR_RDONLY,
         MountMode::Writable => MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV,
         MountMode::Device => MOUNT_ATTR_NOSUID,
+        MountMode::NoLinks => MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV | MOUNT_ATTR_NOSYMFOLLOW,
     };
     let attributes = libc::mount_attr { attr_set, attr_clr: 0, propagation: 0, userns_fd: 0 };
     let flags = libc::AT_EMPTY_PATH | libc::AT_RECURSIVE;
