@@ -16,6 +16,7 @@ use regrow_api::access::Caller;
 use regrow_control::access::Identity;
 use regrow_control::doctor::clock::Offset;
 use regrow_control::features::app::DeployError;
+use regrow_control::features::data_backup::BackupError;
 use regrow_control::features::pool::PoolError;
 use regrow_control::features::registry::RegistryError;
 use regrow_control::features::secret::SecretError;
@@ -232,6 +233,7 @@ pub fn order(error: &regrow_control::apply::OrderError) -> AgentError {
             | DeployError::NoGroup { .. }
             | DeployError::NoDomain { .. },
         )
+        | OrderError::Backup(BackupError::NoData | BackupError::NoBackup)
         | OrderError::Pool(PoolError::NotFound(_))
         | OrderError::Secret(SecretError::NotFound(_))
         | OrderError::Registry(RegistryError::NotFound(_)) => AgentError::NotFound(error.to_string()),

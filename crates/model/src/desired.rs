@@ -17,6 +17,9 @@ pub struct Cluster {
     /// What is done for the store.
     #[serde(default, skip_serializing_if = "spec::Store::is_default")]
     pub store: spec::Store,
+    /// Backups of the data of instances.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backups: Option<Box<spec::Backups>>,
     /// Servers that the output of instances and jobs is shipped to.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub logs: BTreeMap<Name, spec::LogTarget>,
@@ -64,6 +67,7 @@ impl Cluster {
             root: root.to_owned(),
             governor: spec.governor.clone(),
             store: spec.store.clone(),
+            backups: spec.backups.clone(),
             logs: spec.logs.clone(),
             dashboards: spec.dashboards.clone(),
             pools: spec.pools.clone(),
@@ -90,6 +94,7 @@ impl Cluster {
         let Cluster {
             governor,
             store,
+            backups,
             access,
             scripts,
             notify,
@@ -111,7 +116,7 @@ impl Cluster {
             store,
             {"access": access, "scripts": scripts, "notify": notify, "chat": chat, "logs": logs, "pools": pools},
             {"proxy": proxy, "network": network, "dashboards": dashboards},
-            {"runtimes": runtimes, "registries": registries},
+            {"runtimes": runtimes, "registries": registries, "backups": backups},
         ])
     }
 }

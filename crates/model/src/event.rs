@@ -152,10 +152,12 @@ pub enum EventKind {
     DockerFailed,
     /// It answers again.
     DockerReady,
-    /// The store's backups on a node fail.
+    /// The store's backups on a node fail, or those of an instance's data, or a restore.
     BackupFailed,
     /// They succeed again.
     BackupRecovered,
+    /// A restore of data from a backup has begun or ended.
+    DataRestore,
     /// Somebody has uploaded a release, or asked for a retry or the way back.
     DeployAsked,
     /// A commit was applied, and must now become healthy.

@@ -90,10 +90,12 @@ pub enum Feature {
     AppPermissions,
     /// Builds on the nodes, `runtimes` and `registries`.
     ServerBuilds,
+    /// `backups`, `backup` of a group, and the records of backups and restores.
+    DataBackups,
 }
 
 impl Feature {
-    const ALL: [Feature; 40] = [
+    const ALL: [Feature; 41] = [
         Feature::CheckHeaders,
         Feature::CheckUser,
         Feature::NodeGoal,
@@ -134,6 +136,7 @@ impl Feature {
         Feature::Sandbox,
         Feature::AppPermissions,
         Feature::ServerBuilds,
+        Feature::DataBackups,
     ];
 
     /// Its name in records and messages.
@@ -167,6 +170,7 @@ impl Feature {
             Feature::Sandbox => "sandbox",
             Feature::AppPermissions => "permissions for one app",
             Feature::ServerBuilds => "runtimes, registries",
+            Feature::DataBackups => "backups",
             Feature::Decrypt => "deploy.decrypt",
             Feature::BudgetScope => "governor.budget.scope",
             Feature::CommitArchive => "commit archive",
@@ -222,6 +226,7 @@ impl Feature {
             | Feature::Sandbox
             | Feature::AppPermissions
             | Feature::ServerBuilds
+            | Feature::DataBackups
             | Feature::LogOptions
             | Feature::ContainerSettings
             | Feature::StoreReplace => node.features.contains(self.as_str()),
@@ -249,6 +254,7 @@ impl Feature {
                     (!cluster.dashboards.is_empty()).then_some(Feature::Dashboards),
                     cluster.scripts.values().any(|folder| !folder.assets.is_default()).then_some(Feature::ScriptAssets),
                     (!cluster.runtimes.is_default() || !cluster.registries.is_empty()).then_some(Feature::ServerBuilds),
+                    cluster.backups.as_ref().map(|_| Feature::DataBackups),
                     announces.then_some(Feature::DeployTopic),
                     cluster.access.has_options().then_some(Feature::LoginOptions),
                     cluster.access.has_apps().then_some(Feature::AppPermissions),
@@ -258,6 +264,7 @@ impl Feature {
                 used.into_iter().flatten().collect()
             }
             Record::DesiredDeploy(_, deploy) => Feature::of_deploy(deploy),
+            Record::RecoveryKey(_) | Record::DataBackup(..) | Record::Restore(..) => [Feature::DataBackups].into(),
             Record::DefaultNetwork(_) => [Feature::Sandbox].into(),
             Record::Edition(_) => [Feature::AppSettings].into(),
             Record::DesiredNode(..) => [Feature::NodeGoal].into(),
@@ -329,6 +336,7 @@ impl Feature {
             group.at_most_one.then_some(Feature::AtMostOne),
             group.link_variables().first().map(|_| Feature::LinkVariables),
             (group.app_sandbox.is_some() || !group.shared_with.is_empty()).then_some(Feature::Sandbox),
+            group.backup.map(|_| Feature::DataBackups),
             group.once.then_some(Feature::Once),
             group.update.canary.map(|_| Feature::Canary),
             group.inline_secrets().next().map(|_| Feature::InlineSecrets),

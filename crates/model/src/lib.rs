@@ -12,6 +12,7 @@ mod as_text;
 pub mod access;
 pub mod action;
 pub mod app;
+pub mod backup;
 pub mod canary;
 pub mod cause;
 pub mod condition;

@@ -143,3 +143,6 @@ pub fn truncated_output(text: &str) -> String {
 pub const NAMED_INSTANCES_MAX: u32 = 64;
 /// Groups that one container reaches by name on any node. Docker's own names, which end at its node, serve the others.
 pub const NAMED_GROUPS_MAX: usize = 256;
+
+/// Most backups of an instance's data that one rule of `backups.keep` keeps. All of them are listed in one record.
+pub const DATA_BACKUPS_KEPT_MAX: u32 = 200;

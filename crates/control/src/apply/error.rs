@@ -30,6 +30,9 @@ pub enum OrderError {
     /// There is no canary to decide on.
     #[error(transparent)]
     Canary(#[from] crate::features::canary::CanaryError),
+    /// A request about backups is refused.
+    #[error(transparent)]
+    Backup(#[from] crate::features::data_backup::BackupError),
     /// An address pool refuses it.
     #[error(transparent)]
     Pool(#[from] crate::features::pool::PoolError),

@@ -2,7 +2,6 @@
 
 use super::error::OrderError;
 use crate::features::{condition, data, store};
-use regrow_model::data::DataState;
 use regrow_model::desired::NodeGoal;
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
@@ -115,14 +114,10 @@ pub fn move_instance(
         .filter(|before| *before != node)
         .map(|before| format!(" from {before}, where its data stays"))
         .unwrap_or_default();
-    let mut data = observed::Data::on(node, cause, now);
-    if let Some(record) = record {
-        data.datasets.clone_from(&record.datasets);
-        data.state = if record.node == *node { record.state } else { DataState::Moved };
-        // After a restore of the store, its revision can be below a generation.
-        let generations = record.datasets.iter().map(|dataset| dataset.marker.generation);
-        data.moved_after = generations.chain([view.revision]).max();
-    }
+    let data = match record {
+        Some(record) => data::moved(view, record, node, cause, now),
+        None => observed::Data::on(node, cause, now),
+    };
     Ok(Recorded {
         changes: vec![Change::Put(Record::Data(id.clone(), data))],
         events: vec![Draft::new(EventKind::MoveAsked, Ref::instance(id), format!("moves to {node}{from}"), cause)],

@@ -269,6 +269,7 @@ routes: {routes: {port: 81, service: services}}
         "edition",
         "runtimes",
         "registries",
+        "backups",
     ];
     // `environment` and `release` move into groups, and the spec of an app and of its copies is deployed.
     let only_in_files = [

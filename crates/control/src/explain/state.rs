@@ -4,7 +4,7 @@ use super::cloud;
 use super::text::ago;
 use crate::features::app::Deploy;
 use crate::features::member::{OTHER_STORE, on_other_store};
-use crate::features::{Member, Roster, backup, condition, ending, image};
+use crate::features::{Member, Roster, backup, condition, data_backup, ending, image};
 use crate::status::RegisteredStatus;
 use regrow_model::app::{Source, owner};
 use regrow_model::desired::{Goal, NodeGoal};
@@ -269,6 +269,7 @@ fn group(view: &View, name: &Name, now: Time) -> Option<State> {
         let canary = member.assignment.canary.map(|share| format!("; a canary with up to {share} of the requests"));
         format!("{}: {}{}", member.id, standing(member, now), canary.unwrap_or_default())
     }));
+    lines.extend(data_backup::explained(view, name, now));
     let troubled = members.iter().find(|member| !member.is_healthy()).and_then(|member| member.instance);
     let cause = troubled.map(|seen| &seen.cause).or(wanted.map(|wanted| &wanted.cause));
     let parts = members.iter().map(|member| Ref::instance(member.id)).collect();

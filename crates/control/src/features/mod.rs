@@ -9,6 +9,7 @@ pub mod backup;
 pub mod canary;
 pub mod condition;
 pub mod data;
+pub mod data_backup;
 pub mod group;
 pub mod image;
 pub mod instance;

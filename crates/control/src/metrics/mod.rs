@@ -6,6 +6,7 @@
 //! **Labels** are names of the spec and words of closed lists: never a pid, a digest, the id of a run or free text.
 
 mod cloud;
+mod data_backups;
 mod healthy;
 mod page;
 mod tally;
@@ -64,6 +65,7 @@ pub fn write(page: &mut Page, known: Known<'_>) {
         groups(page, known);
         services(page, known.view);
         store_members(page, known.view);
+        data_backups::write(page, known.view);
         cloud::write(page, known.view, known.now);
     }
 }

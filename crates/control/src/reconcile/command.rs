@@ -48,6 +48,8 @@ pub enum Command {
     },
     /// Decide on the data of an instance.
     Data(InstanceId, data::Request),
+    /// Change the records of backups and restores.
+    Backup(Box<crate::features::data_backup::Request>),
     /// Run members of the store on nodes; `None`: stop those that are not in use.
     Replicate(Option<Replication>),
     /// Change the record of the store's members; `None` removes it.
@@ -172,6 +174,7 @@ impl Command {
                 apply::require(view, Feature::DataIdentity)?;
                 plain(request.work_out(view, instance, cause, now)?)
             }
+            Command::Backup(request) => plain(request.work_out(view, cause, now)?),
             Command::Replicate(Some(_)) if secret::encrypts_store(view) => Err(secret::SecretError::NotEmbedded.into()),
             Command::Replicate(Some(wanted)) => plain(apply::replicate(view, wanted, cause)?),
             Command::Replicate(None) => plain(apply::end_replication(view, cause)?),

@@ -61,6 +61,11 @@ impl Scope {
             Key::Event(_) | Key::Service(_) | Key::Listing(_) | Key::Query(_) => Scope::Nothing,
             Key::Assignment(id) => slot(id, view.assignments.get(id).map(|it| &it.node), None),
             Key::Instance(id) => slot(id, view.instances.get(id).map(|it| &it.node), None),
+            // A slot of a lost node names its newest backup, which can be that of a group with the same data.
+            Key::DataBackup(id) => match view.data.get(id) {
+                Some(data) if !view.nodes.contains_key(&data.node) => Scope::Everything,
+                Some(_) | None => Scope::NoGroup,
+            },
             Key::Data(id) => slot(id, None, None),
             Key::Endpoint(service, id) => {
                 let endpoint = view.endpoints.get(service).and_then(|all| all.get(id));
@@ -90,6 +95,7 @@ impl Scope {
             | Key::Notice(_)
             | Key::Pool(_)
             | Key::Backup(_)
+            | Key::RecoveryKey
             | Key::Checkout(..)
             | Key::Certificate(_)
             | Key::ProxyKeys
@@ -107,6 +113,7 @@ impl Scope {
             | Key::DesiredTemplate(_)
             | Key::DesiredRoute(_)
             | Key::DesiredJob(_)
+            | Key::Restore(_)
             | Key::Secret(_) => Scope::Everything,
         }
     }

@@ -202,6 +202,7 @@ mod tests {
             machine_groups: Vec::new(),
             pools: Vec::new(),
             backups: Vec::new(),
+            data_backups: Vec::new(),
             store_members: Vec::new(),
             waiting: Vec::new(),
             encryption: Default::default(),

@@ -3,6 +3,7 @@
 mod app;
 mod backups;
 mod cloud;
+mod data_backups;
 mod drain;
 mod hidden;
 pub mod hosts;

@@ -6,6 +6,7 @@ use super::services::{ServiceStatus, services};
 use super::store_members::{self, StoreMemberStatus};
 use crate::features::app::{Deploy, DeployStatus, Progress};
 use crate::features::canary::CanaryStatus;
+use crate::features::data_backup::{self, DataBackupStatus};
 use crate::features::instance::status::{InstanceStatus, instance};
 use crate::features::machines::{self, MachineGroupStatus};
 use crate::features::network::{self, TunnelHealth, TunnelStatus};
@@ -77,6 +78,9 @@ pub struct Status {
     /// Backups of the store on the nodes that write them; empty if the spec orders none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub backups: Vec<BackupStatus>,
+    /// The instances whose data is backed up.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub data_backups: Vec<DataBackupStatus>,
     /// Members of the store, if several nodes keep it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub store_members: Vec<StoreMemberStatus>,
@@ -302,6 +306,7 @@ pub fn status(view: &View, held: &[Held], now: Time) -> Status {
         network,
         templates,
         backups: backups::backups(view, now),
+        data_backups: data_backup::statuses(view),
         store_members: store_members::store_members(view),
         encryption: secret::problems(view),
         waiting,

@@ -3,7 +3,7 @@
 use super::overview::{MemberStatus, Overall, Status, TemplateStatus};
 use super::terminal::{Paint, indent, span};
 use super::usage::Usage;
-use super::{cloud, instances, routes};
+use super::{cloud, data_backups, instances, routes};
 use crate::features::member::OTHER_STORE;
 use regrow_model::Name;
 use regrow_model::desired::NodeGoal;
@@ -73,6 +73,7 @@ fn text(status: &Status, usage: &Usage, layout: Layout, colour: bool) -> String 
         }
     }
     routes::lines(&mut out, status, &paint);
+    data_backups::lines(&mut out, status, &paint);
     // Of a node that has left or failed, nobody reads the files.
     let is_here = |node: &Name| status.nodes.iter().any(|known| known.name == *node);
     let templates = status.templates.iter().filter(|template| template.node.as_ref().is_none_or(is_here));

@@ -52,6 +52,7 @@ pub(super) fn json(view: &View, key: &Key, with_details: bool) -> Option<Arc<[u8
 fn for_workers(cluster: &mut desired::Cluster) {
     let desired::Cluster {
         store,
+        backups,
         pools,
         access,
         scripts,
@@ -70,6 +71,7 @@ fn for_workers(cluster: &mut desired::Cluster) {
         at: _,
     } = cluster;
     (*store, *pools, *access, *scripts, *notify, *chat, *dashboards) = Default::default();
+    *backups = None;
 }
 
 fn without_jobs(group: &mut observed::Group) {

@@ -93,6 +93,9 @@ impl Topic {
             | Key::Notice(_)
             | Key::Pool(_)
             | Key::Backup(_)
+            | Key::DataBackup(_)
+            | Key::Restore(_)
+            | Key::RecoveryKey
             | Key::Governor(_)
             | Key::Commit(..)
             | Key::Keyring

@@ -35,6 +35,8 @@ pub struct Rules {
     pub compose_defaults: bool,
     /// A larger group with a domain runs one additional instance during an update.
     pub surge: bool,
+    /// The default of a group's `backup`.
+    pub backups: bool,
 }
 
 /// A number that names no edition.
@@ -56,6 +58,7 @@ impl Edition {
                 server_builds: true,
                 compose_defaults: true,
                 surge: true,
+                backups: true,
             },
         }
     }

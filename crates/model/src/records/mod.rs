@@ -19,6 +19,7 @@ pub use indexes::{Endpoints, HasNode, InstanceTable};
 pub use unknown::Unknown;
 
 use crate::app::{ArchivedCommit, Checkout, DeployState, Edition, Owners, Release};
+use crate::backup::{BackupCatalog, RecoveryKey, Restore};
 use crate::condition::Condition;
 use crate::key::{BadRecord, Keep, KeyPart, ROOT};
 use crate::machines::{MachineGroupState, Notice};
@@ -150,6 +151,13 @@ records! {
         template_status: BTreeMap<(Name, Name), Entry<observed::Template>>;
     /// The store's backups on a node.
     Backup(node: Name) = "observed/backup", observed::Backup, backups: BTreeMap<Name, Entry<observed::Backup>>;
+    /// The backups of an instance's data.
+    DataBackup(instance: InstanceId) = "observed/data-backup", BackupCatalog,
+        data_backups: BTreeMap<InstanceId, Entry<BackupCatalog>>;
+    /// The last restore of an app or a group.
+    Restore(name: Name) = "desired/restore", Box<Restore>, restores: BTreeMap<Name, Entry<Restore>>;
+    /// The password of the backups of data; none before it is first needed.
+    RecoveryKey = "backups/key", RecoveryKey, recovery_key: Option<Entry<RecoveryKey>>;
     /// Images of containers on a node.
     Images(node: Name) = "observed/images", observed::Images, images: BTreeMap<Name, Entry<observed::Images>>;
     /// The commits of a deploy, and how far it is.

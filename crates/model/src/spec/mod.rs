@@ -7,6 +7,7 @@
 
 mod access;
 mod app_build;
+mod backups;
 mod build;
 mod canary;
 mod chat;
@@ -49,6 +50,7 @@ mod volume;
 pub use crate::workload::Provider;
 pub use access::{Access, AppAccess, DeviceClient, Ldap, LdapBind, Oidc, is_loopback_url};
 pub use app_build::{BuildPlace, Builder, ImageBuild, ImageSource, PackageSpec, Runtimes};
+pub use backups::{BackupRetention, BackupTarget, Backups};
 pub use build::{Build, Download, Sandbox, Tool, ToolSource, build_order, inner_path};
 pub use canary::{Canary, Share};
 pub use chat::{Chat, ChatChannel, ChatJob, ChatUser, DIRECT_MESSAGES, SlackApp};
@@ -173,6 +175,9 @@ pub struct Spec {
     /// What is done for the store.
     #[serde(default, skip_serializing_if = "Store::is_default")]
     pub store: Store,
+    /// Backups of the data of instances. Without this section, only that of edition 2 is backed up, to another node.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backups: Option<Box<Backups>>,
     /// Servers that the output of instances and jobs is shipped to.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub logs: BTreeMap<Name, LogTarget>,

@@ -3,6 +3,7 @@
 mod access;
 mod app;
 mod app_build;
+mod backups;
 mod build;
 mod chat;
 mod container;
@@ -97,6 +98,9 @@ pub(super) fn check(spec: &Spec, root: &At<'_>, whole: bool, wrong: &mut Wrongs)
         notify::check(target, &root.get("notify").get(name.as_str()), wrong);
     }
     app_build::check(spec, root, &written, wrong);
+    if let Some(settings) = &spec.backups {
+        backups::check(settings, &root.get("backups"), wrong);
+    }
     if let Some(settings) = &spec.chat {
         chat::check(spec, settings, &root.get("chat"), &written, wrong);
     }

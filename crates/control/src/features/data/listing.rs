@@ -51,7 +51,7 @@ impl DataUse {
         }
     }
 
-    pub(super) fn of(view: &View, id: &InstanceId, data: &Data, node: &Name, location: &str) -> DataUse {
+    pub(crate) fn of(view: &View, id: &InstanceId, data: &Data, node: &Name, location: &str) -> DataUse {
         let Some(group) = view.groups.get(&id.group).filter(|_| *node == data.node) else { return DataUse::Orphaned };
         // After a rollback, another version runs than the spec's.
         let target = Target::of(group, view.group_status.get(&id.group).map(|status| &*status.value));

@@ -35,7 +35,7 @@ pub use risk::{DataRisk, Unconfirmed};
 
 use regrow_model::app::RemovedApp;
 use regrow_model::data::DataState;
-use regrow_model::{Entry, InstanceId, Name, View, observed};
+use regrow_model::{CauseId, Entry, InstanceId, Name, Time, View, observed};
 
 /// The removed app of this name, if it has left data.
 pub fn removed_app<'a>(view: &'a View, name: &Name) -> Option<&'a RemovedApp> {
@@ -55,4 +55,16 @@ pub(crate) fn of<'a>(view: &'a View, id: &InstanceId) -> Option<&'a Entry<observ
 /// The records of all slots that have data.
 pub(crate) fn all(view: &View) -> impl Iterator<Item = (&InstanceId, &Entry<observed::Data>)> {
     view.data.iter().filter(|(_, data)| data.state != DataState::Forgotten)
+}
+
+/// The record of a slot that is tied to another node. Its data on the old node stays listed.
+pub(crate) fn moved(view: &View, before: &observed::Data, node: &Name, cause: &CauseId, now: Time) -> observed::Data {
+    // After a restore of the store, its revision can be below a generation.
+    let generations = before.datasets.iter().map(|dataset| dataset.marker.generation);
+    observed::Data {
+        datasets: before.datasets.clone(),
+        state: if before.node == *node { before.state } else { DataState::Moved },
+        moved_after: generations.chain([view.revision]).max(),
+        ..observed::Data::on(node, cause, now)
+    }
 }

@@ -1,6 +1,6 @@
 //! Groups with `data`: each slot runs only on the node that has its data.
 
-use crate::features::{Member, data, record};
+use crate::features::{Member, data, data_backup, record};
 use regrow_model::desired::NodeGoal;
 use regrow_model::key::{Change, Record};
 use regrow_model::{InstanceId, Name, Planned, Ref, Time, View, observed, spec};
@@ -22,12 +22,16 @@ pub(super) fn of<'a>(
 
 /// Why a slot cannot start on the node that has its data, when it cannot.
 pub(super) fn why_not(view: &View, id: &InstanceId, node: &Name) -> Option<String> {
+    if data_backup::is_being_restored(view, id) {
+        return Some("its data is being restored from a backup".to_owned());
+    }
     let goal = view.node_goals.get(node).map(|wanted| wanted.goal);
     let state = match goal {
         Some(NodeGoal::Drain) => format!("is drained (`regrow node ready {node}` ends that)"),
         Some(NodeGoal::Leave | NodeGoal::Stop) => "has left the cluster".to_owned(),
         None if !view.nodes.contains_key(node) => {
-            format!("is not there; `regrow group move {id} --to NODE` starts it elsewhere, without this data")
+            let restore = data_backup::restore_hint(view, id).map(|hint| format!("{hint}; ")).unwrap_or_default();
+            format!("is not there; {restore}`regrow group move {id} --to NODE` starts it elsewhere, without this data")
         }
         None if is_doubtful(view, id) => format!(
             "is a worker outside the group's `placement`; `regrow group move {id} --to NODE` confirms that node, or chooses another"

@@ -1,0 +1,185 @@
+//! Records the result of a step in a slot's catalog.
+
+use super::{retention, slot};
+use regrow_model::backup::{
+    BackupCatalog, BackupPlace, BackupStep, DataBackup, Integrity, Repository, RepositoryAddress, StepFailure,
+    Verification,
+};
+use regrow_model::event::{Draft, EventKind};
+use regrow_model::key::{Change, Record};
+use regrow_model::limits::truncated_output;
+use regrow_model::{CauseId, InstanceId, Name, Recorded, Ref, Revision, Time, View};
+use regrow_text::counted;
+
+/// The end of one step.
+#[derive(Clone, Debug, PartialEq)]
+pub struct StepReport {
+    /// The slot.
+    pub instance: InstanceId,
+    /// Its app.
+    pub app: Option<Name>,
+    /// The kind of step.
+    pub step: BackupStep,
+    /// The request that it has served.
+    pub request: Option<Revision>,
+    /// Its result.
+    pub result: StepResult,
+}
+
+/// The result of a step.
+#[derive(Clone, Debug, PartialEq)]
+pub enum StepResult {
+    /// A repository has a new backup.
+    Taken(RepositoryAddress, DataBackup),
+    /// A test restore has come to its end.
+    Verified {
+        /// The id of the backup.
+        backup: String,
+        /// The result.
+        verification: Verification,
+        /// What is wrong, unless it is intact.
+        problem: Option<String>,
+    },
+    /// These snapshots are deleted.
+    Pruned(Vec<String>),
+    /// A repository with backups is damaged or missing, for this reason.
+    Damaged(RepositoryAddress, String),
+    /// It has failed, for this reason.
+    Failed(String),
+}
+
+impl StepReport {
+    pub(super) fn record(&self, view: &View, cause: &CauseId, now: Time) -> Recorded {
+        let mut catalog = view.data_backups.get(&self.instance).map(|known| (**known).clone()).unwrap_or_default();
+        if catalog.requested.get(&self.step) == self.request.as_ref() {
+            catalog.requested.remove(&self.step);
+        }
+        let problem = self.apply(view, &mut catalog, now);
+        let event = self.note_failure(&mut catalog, problem, now);
+        forget_unused_repositories(view, &mut catalog);
+        let event = event.map(|(kind, message)| Draft::new(kind, Ref::instance(&self.instance), message, cause));
+        let changes = vec![Change::Put(Record::DataBackup(self.instance.clone(), catalog))];
+        Recorded { changes, events: event.into_iter().collect() }
+    }
+
+    /// Returns the problem, if there is one.
+    fn apply(&self, view: &View, catalog: &mut BackupCatalog, now: Time) -> Option<&String> {
+        match &self.result {
+            StepResult::Taken(address, backup) => {
+                self.add(catalog, address, backup);
+                self.expire(view, catalog);
+                None
+            }
+            StepResult::Verified { backup: id, verification, problem } => {
+                for repository in &mut catalog.repositories {
+                    if let Some(backup) = repository.backups.iter_mut().find(|backup| backup.id == *id) {
+                        backup.verification = Some(*verification);
+                        repository.is_damaged |= verification.integrity == Integrity::Damaged;
+                    }
+                }
+                problem.as_ref()
+            }
+            StepResult::Pruned(deleted) => {
+                for repository in &mut catalog.repositories {
+                    repository.expired.retain(|id| !deleted.contains(id));
+                }
+                catalog.pruned_at = now;
+                None
+            }
+            StepResult::Damaged(address, reason) => {
+                for repository in catalog.repositories.iter_mut().filter(|repository| repository.address == *address) {
+                    repository.is_damaged = true;
+                }
+                Some(reason)
+            }
+            StepResult::Failed(reason) => Some(reason),
+        }
+    }
+
+    fn add(&self, catalog: &mut BackupCatalog, address: &RepositoryAddress, new: &DataBackup) {
+        if !catalog.repositories.iter().any(|repository| repository.address == *address) {
+            catalog.repositories.push(Repository {
+                address: address.clone(),
+                app: self.app.clone(),
+                is_damaged: false,
+                backups: Vec::new(),
+                expired: Vec::new(),
+            });
+        }
+        let own = catalog.repositories.iter_mut().filter(|repository| repository.app == self.app);
+        let earlier = own.flat_map(|repository| &mut repository.backups).filter(|backup| backup.id != new.id);
+        let mut new = new.clone();
+        if let Some(previous) = earlier.max_by_key(|backup| backup.at) {
+            previous.precedes_loss = retention::losses(previous, &new);
+            // After the clock was set back, the new backup would be the first to expire.
+            new.at = new.at.max(Time(previous.at.0 + 1));
+        }
+        for repository in catalog.repositories.iter_mut().filter(|repository| repository.address == *address) {
+            // A report is repeated if the store's response is lost.
+            repository.backups.retain(|backup| backup.id != new.id);
+            repository.backups.push(new.clone());
+        }
+    }
+
+    fn expire(&self, view: &View, catalog: &mut BackupCatalog) {
+        let backups = Vec::from_iter(catalog.of_app(self.app.as_ref()).into_iter().map(|(_, backup)| backup));
+        let kept = retention::kept(&backups, slot::settings(view).keep);
+        for repository in catalog.repositories.iter_mut().filter(|repository| repository.app == self.app) {
+            let expired = repository.backups.extract_if(.., |backup| !kept.contains(&backup.id));
+            repository.expired.extend(expired.map(|backup| backup.id));
+        }
+    }
+
+    /// Returns the event for another reason than before, or for the end of the failures.
+    fn note_failure(
+        &self,
+        catalog: &mut BackupCatalog,
+        problem: Option<&String>,
+        now: Time,
+    ) -> Option<(EventKind, String)> {
+        let before = catalog.failures.remove(&self.step);
+        let Some(reason) = problem.map(|reason| truncated_output(reason)) else {
+            let failures = counted(before?.count as usize, "failure");
+            return Some((EventKind::BackupRecovered, format!("can {} again, after {failures}", action(self.step))));
+        };
+        let count = before.as_ref().map_or(1, |before| before.count.saturating_add(1));
+        let is_news = before.is_none_or(|before| summary(&before.reason) != summary(&reason));
+        let message = format!("cannot {}: {reason}", action(self.step));
+        catalog.failures.insert(self.step, StepFailure { at: now, count, reason });
+        is_news.then_some((EventKind::BackupFailed, message))
+    }
+}
+
+/// A step in a sentence about an instance, after `cannot`.
+pub(super) fn action(step: BackupStep) -> &'static str {
+    match step {
+        BackupStep::Take => "back up its data",
+        BackupStep::Verify => "verify its backup",
+        BackupStep::Prune => "delete its expired backups",
+    }
+}
+
+/// The details after it can differ in each attempt.
+fn summary(reason: &str) -> &str {
+    reason.split([':', ';']).next().unwrap_or(reason)
+}
+
+/// An empty repository stays listed while it can still be pruned, and if it is the last damaged one, whose name is taken.
+fn forget_unused_repositories(view: &View, catalog: &mut BackupCatalog) {
+    let target = slot::settings(view).to;
+    let places = Vec::from_iter(catalog.repositories.iter().map(|repository| repository.address.place.clone()));
+    let mut later_places = places.iter();
+    catalog.repositories.retain_mut(|repository| {
+        later_places.next();
+        let is_in_use = match &repository.address.place {
+            BackupPlace::Node(node) => !slot::is_gone(view, node) || view.is_unreachable(node),
+            BackupPlace::Offsite(own) => target.as_ref() == Some(own),
+        };
+        let is_last_there = !later_places.as_slice().contains(&repository.address.place);
+        let can_be_pruned = is_in_use && !repository.is_damaged && !repository.expired.is_empty();
+        !repository.backups.is_empty() || can_be_pruned || repository.is_damaged && is_last_there
+    });
+    if catalog.repositories.iter().all(|repository| repository.expired.is_empty() || repository.is_damaged) {
+        catalog.failures.remove(&BackupStep::Prune);
+    }
+}

@@ -1,0 +1,28 @@
+//! Backups of the instances' data, and restores from them.
+//!
+//! **Flow.** The leader asks [`schedule`] for the steps that are due, has nodes carry them out, and records each result in
+//! the slot's catalog with a [`Request`]. A [`restore`] is planned from the catalogs, and goes through its phases in the same way.
+//!
+//! **Guarantees.** All decisions follow from the records, so a new leader continues where the last one stopped. A backup
+//! leaves the catalog before it is deleted. A restore stops nothing until all its files are on their nodes.
+//!
+//! **Caveats.** A snapshot whose result was never recorded is neither listed nor deleted. Design: `docs/design/0078-backups.md`.
+
+mod catalog;
+mod repository;
+mod request;
+pub mod restore;
+mod retention;
+pub mod schedule;
+mod slot;
+mod status;
+#[cfg(test)]
+mod tests;
+
+pub use catalog::{StepReport, StepResult};
+pub use repository::may_use_repository;
+pub use request::{BackupError, Request};
+pub(crate) use restore::is_being_restored;
+pub use slot::{DataSlot, DataSource, Selection, settings};
+pub use status::{BackupListing, DataBackupStatus, ListedBackup, is_failing, listing};
+pub(crate) use status::{explained, restore_hint, statuses};

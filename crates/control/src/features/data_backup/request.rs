@@ -1,0 +1,99 @@
+//! The changes of the records of backups and restores.
+
+use super::catalog::StepReport;
+use super::restore::{self, RestoreProgress, RestoreRequest};
+use super::slot::Selection;
+use regrow_model::backup::{BackupCatalog, BackupStep, RecoveryKey};
+use regrow_model::key::{Change, Record};
+use regrow_model::secret::SealedValue;
+use regrow_model::{CauseId, InstanceId, Name, Recorded, Time, View};
+
+/// A change.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Request {
+    /// Stores the recovery key, unless there is one.
+    CreateKey(SealedValue),
+    /// An administrator has asked for the recovery key.
+    KeyShown,
+    /// A user wants this step at once.
+    Run(BackupStep, Selection),
+    /// A step has ended.
+    Report(StepReport),
+    /// A user starts a restore.
+    Restore(RestoreRequest),
+    /// The restore with this name and this cause has advanced.
+    Advance(Name, CauseId, RestoreProgress),
+}
+
+/// Why a request is refused. Nothing was changed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages say what the variants and their fields are")]
+pub enum BackupError {
+    #[error("no instance has data here: name its folders in `data`, or see `regrow data ls`")]
+    NoData,
+    #[error("there is no such backup: `regrow backup ls` lists the backups, and `regrow backup now` makes one")]
+    NoBackup,
+    #[error("name the data to restore, with `--app NAME` or `--group NAME`")]
+    NothingSelected,
+    #[error("none of this data is on a lost node, so nothing was changed; to return to a backup, leave out --lost")]
+    NothingLost,
+    #[error("the data of {0} is being restored: wait for the end, which `regrow backup ls` shows")]
+    Restoring(InstanceId),
+    #[error("the backup of {instance} is on {node}, which does not respond: start it, or choose another with --backup")]
+    BackupUnreachable { instance: InstanceId, node: Name },
+    #[error("the data of {instance} is on {node}, which does not respond: try again when it is back or has failed")]
+    DataUnreachable { instance: InstanceId, node: Name },
+    #[error(
+        "no node can take {0}: it needs a ready one within its `placement`, and a control node for an off-site backup"
+    )]
+    NoNode(InstanceId),
+    #[error("the backups or the nodes have changed since the plan was shown: run the command again")]
+    PlanChanged,
+}
+
+impl Request {
+    /// The transaction that carries it out.
+    pub fn work_out(&self, view: &View, cause: &CauseId, now: Time) -> Result<Recorded, BackupError> {
+        match self {
+            Request::CreateKey(value) => {
+                let key = RecoveryKey { value: value.clone(), was_shown: false };
+                Ok(put_all(view.recovery_key.is_none().then_some(Record::RecoveryKey(key))))
+            }
+            Request::KeyShown => {
+                let key = view.recovery_key.as_ref().filter(|key| !key.was_shown);
+                Ok(put_all(key.map(|key| Record::RecoveryKey(RecoveryKey { was_shown: true, ..(**key).clone() }))))
+            }
+            Request::Run(step, selection) => run(view, *step, selection),
+            Request::Report(report) => Ok(report.record(view, cause, now)),
+            Request::Restore(request) => restore::start(view, request, cause, now),
+            Request::Advance(name, started_by, progress) => Ok(restore::advance(view, name, started_by, progress, now)),
+        }
+    }
+}
+
+fn run(view: &View, step: BackupStep, selection: &Selection) -> Result<Recorded, BackupError> {
+    let mut slots = selection.slots(view);
+    if slots.is_empty() {
+        return Err(BackupError::NoData);
+    }
+    // Without regular backups, as in edition 1, a user can still ask for one.
+    if slots.iter().any(|slot| slot.is_backed_up) {
+        slots.retain(|slot| slot.is_backed_up);
+    }
+    slots.retain(|slot| step == BackupStep::Take || !slot.backups(view).is_empty());
+    if slots.is_empty() {
+        return Err(BackupError::NoBackup);
+    }
+    if let Some(slot) = slots.iter().find(|slot| restore::is_involved(view, &slot.id)) {
+        return Err(BackupError::Restoring(slot.id.clone()));
+    }
+    Ok(put_all(slots.into_iter().map(|slot| {
+        let mut catalog: BackupCatalog = slot.catalog(view).cloned().unwrap_or_default();
+        catalog.requested.insert(step, view.revision);
+        Record::DataBackup(slot.id, catalog)
+    })))
+}
+
+fn put_all(records: impl IntoIterator<Item = Record>) -> Recorded {
+    Recorded { changes: records.into_iter().map(Change::Put).collect(), events: Vec::new() }
+}

@@ -1,0 +1,90 @@
+//! The backup that a user means.
+
+use super::super::request::BackupError;
+use super::super::slot::{DataSlot, Selection, responds};
+use super::super::status::ListedBackup;
+use regrow_model::backup::{BackupPlace, DataBackup, Integrity, Repository, RepositoryAddress};
+use regrow_model::{InstanceId, Time, View};
+use serde::{Deserialize, Serialize};
+
+/// Which backup of each slot is meant.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum BackupChoice {
+    /// The newest one that is not known to be damaged.
+    #[default]
+    Newest,
+    /// The same among those that began by this time.
+    At(Time),
+    /// The one whose id begins with this.
+    Id(String),
+}
+
+pub(in super::super) type FoundBackup<'a> = (&'a Repository, &'a DataBackup);
+
+impl BackupChoice {
+    pub(super) fn among<'a>(&self, backups: impl IntoIterator<Item = FoundBackup<'a>>) -> Option<FoundBackup<'a>> {
+        let fitting = backups.into_iter().filter(|(_, backup)| {
+            let is_usable = backup.integrity() != Some(Integrity::Damaged);
+            match self {
+                BackupChoice::Newest => is_usable,
+                // People name whole seconds, as the list of backups shows them.
+                BackupChoice::At(time) => is_usable && backup.at.0 / 1_000 <= time.0 / 1_000,
+                BackupChoice::Id(start) => !start.is_empty() && backup.id.starts_with(start),
+            }
+        });
+        fitting.max_by_key(|(_, backup)| backup.at)
+    }
+}
+
+/// The backups to copy into a local folder. Their slots and their app need not exist any more.
+pub fn downloads(view: &View, selection: &Selection, choice: &BackupChoice) -> Result<Vec<ListedBackup>, BackupError> {
+    if *selection == Selection::default() {
+        return Err(BackupError::NothingSelected);
+    }
+    let mut chosen = Vec::new();
+    for (id, catalog) in &view.data_backups {
+        let selected = catalog.repositories.iter().filter(|repository| selection.contains(id, repository.app.as_ref()));
+        if let Some((repository, backup)) = choice.among(selected.flat_map(with_backups)) {
+            check_reachable(view, id, &repository.address)?;
+            chosen.push(ListedBackup {
+                instance: id.clone(),
+                repository: repository.address.clone(),
+                backup: backup.clone(),
+            });
+        }
+    }
+    if chosen.is_empty() { Err(BackupError::NoBackup) } else { Ok(chosen) }
+}
+
+/// The backup that a restore takes by default.
+pub(in super::super) fn newest_usable<'a>(view: &'a View, slot: &DataSlot) -> Option<FoundBackup<'a>> {
+    BackupChoice::Newest.among(candidates(view, slot))
+}
+
+/// The backups with a slot's data: its own, those from before a rename, and those of a slot that shares the data.
+pub(super) fn candidates<'a>(view: &'a View, slot: &DataSlot) -> Vec<FoundBackup<'a>> {
+    let mut found = Vec::new();
+    for (id, catalog) in &view.data_backups {
+        let is_same_slot = *id == slot.id || id.slot == slot.id.slot && !view.groups.contains_key(&id.group);
+        let of_app = catalog.repositories.iter().filter(|repository| repository.app == slot.app);
+        found.extend(of_app.flat_map(with_backups).filter(|(_, backup)| {
+            let has_source = slot.sources.iter().any(|source| backup.contents.contains_key(&source.location));
+            has_source && (is_same_slot || backup.node == slot.node)
+        }));
+    }
+    found
+}
+
+pub(super) fn check_reachable(view: &View, id: &InstanceId, address: &RepositoryAddress) -> Result<(), BackupError> {
+    match &address.place {
+        BackupPlace::Node(node) if !responds(view, node) => {
+            Err(BackupError::BackupUnreachable { instance: id.clone(), node: node.clone() })
+        }
+        BackupPlace::Node(_) | BackupPlace::Offsite(_) => Ok(()),
+    }
+}
+
+fn with_backups(repository: &Repository) -> impl Iterator<Item = FoundBackup<'_>> {
+    repository.backups.iter().map(move |backup| (repository, backup))
+}

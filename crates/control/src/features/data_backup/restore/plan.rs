@@ -1,0 +1,199 @@
+//! The plan of a restore: which backup replaces which data, on which node, and which instances stop for it.
+
+use super::super::request::BackupError;
+use super::super::slot::{DataSlot, Selection, is_gone, responds};
+use super::choice::{BackupChoice, FoundBackup, candidates, check_reachable};
+use crate::features::data;
+use crate::features::data::listing::DataUse;
+use regrow_model::backup::{BackupPlace, Integrity, RestorePart, short_id};
+use regrow_model::{Digest, InstanceId, Name, View};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::path::Path;
+
+/// The restore that a user asks for.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct RestoreRequest {
+    /// The slots.
+    pub selection: Selection,
+    /// Their backups.
+    pub backup: BackupChoice,
+    /// Only the data of lost nodes is restored.
+    pub lost: bool,
+    /// The node for the data of lost nodes. Default: the one with the fewest instances.
+    pub node: Option<Name>,
+    /// The [`RestorePlan::id`] that the user has confirmed.
+    pub confirmed: Option<Digest>,
+}
+
+/// The effects of a restore.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct RestorePlan {
+    /// The name of its record.
+    pub name: Name,
+    /// The backups, and where they go.
+    pub parts: Vec<RestorePart>,
+    /// See [`regrow_model::backup::Restore::instances`].
+    pub instances: BTreeMap<InstanceId, Name>,
+    /// The slots that leave a lost node, each with that node.
+    pub lost: BTreeMap<InstanceId, Name>,
+    /// Things to know before it is confirmed.
+    pub warnings: Vec<String>,
+}
+
+impl RestorePlan {
+    /// Changes whenever the effects do.
+    pub fn id(&self) -> Digest {
+        Digest::of_json(&(&self.parts, &self.instances))
+    }
+}
+
+/// Plans a restore. It changes nothing.
+pub fn plan(view: &View, request: &RestoreRequest) -> Result<RestorePlan, BackupError> {
+    let Selection { app, group } = &request.selection;
+    let name = app.as_ref().or(group.as_ref()).ok_or(BackupError::NothingSelected)?;
+    let mut slots = request.selection.slots(view);
+    if slots.is_empty() {
+        return Err(BackupError::NoData);
+    }
+    slots.retain(|slot| !request.lost || is_gone(view, &slot.node));
+    if slots.is_empty() {
+        return Err(BackupError::NothingLost);
+    }
+    let mut plan = RestorePlan {
+        name: name.clone(),
+        parts: Vec::new(),
+        instances: BTreeMap::new(),
+        lost: BTreeMap::new(),
+        warnings: Vec::new(),
+    };
+    for slot in &slots {
+        match request.backup.among(candidates(view, slot)) {
+            Some(found) => add_part(view, request, slot, found, &mut plan)?,
+            None if matches!(request.backup, BackupChoice::Id(_)) => {}
+            None => plan.warnings.push(format!("{} has no such backup, and its own data is left out", slot.id)),
+        }
+    }
+    if plan.parts.is_empty() {
+        return Err(BackupError::NoBackup);
+    }
+    plan.warnings.extend(data_left_behind(view, &plan));
+    Ok(plan)
+}
+
+fn add_part(
+    view: &View,
+    request: &RestoreRequest,
+    slot: &DataSlot,
+    (repository, backup): FoundBackup<'_>,
+    plan: &mut RestorePlan,
+) -> Result<(), BackupError> {
+    check_reachable(view, &slot.id, &repository.address)?;
+    let mut contents = backup.contents.clone();
+    contents.retain(|location, _| slot.sources.iter().any(|source| source.location == *location));
+    let users = users_of(view, &slot.node, &Vec::from_iter(contents.keys()));
+    let is_offsite = matches!(repository.address.place, BackupPlace::Offsite(_));
+    let node = if is_gone(view, &slot.node) {
+        let node = new_node(view, request, &users, is_offsite, plan).ok_or(BackupError::NoNode(slot.id.clone()))?;
+        plan.lost.extend(users.iter().map(|id| (id.clone(), slot.node.clone())));
+        node
+    } else if !responds(view, &slot.node) {
+        return Err(BackupError::DataUnreachable { instance: slot.id.clone(), node: slot.node.clone() });
+    } else if is_offsite && view.is_worker(&slot.node) {
+        return Err(BackupError::NoNode(slot.id.clone()));
+    } else {
+        slot.node.clone()
+    };
+    plan.instances.extend(users.into_iter().map(|id| (id, node.clone())));
+    plan.warnings.extend(doubts(view, slot, (repository, backup)));
+    plan.parts.push(RestorePart {
+        instance: slot.id.clone(),
+        node,
+        repository: repository.address.clone(),
+        backup: backup.id.clone(),
+        taken_at: backup.at,
+        contents,
+    });
+    Ok(())
+}
+
+/// The slots that use one of these locations on a node, or a folder above or below it.
+fn users_of(view: &View, node: &Name, locations: &[&String]) -> Vec<InstanceId> {
+    let overlaps =
+        |used: &str| locations.iter().any(|own| Path::new(used).starts_with(own) || Path::new(own).starts_with(used));
+    let on_node = data::all(view).filter(|(_, data)| data.node == *node);
+    let users = on_node.filter(|(id, data)| {
+        let mut shared = data.datasets.iter().filter(|dataset| dataset.node == *node && overlaps(&dataset.location));
+        let is_removed = !view.groups.contains_key(&id.group);
+        shared.any(|dataset| is_removed || DataUse::of(view, id, data, node, &dataset.location) != DataUse::Orphaned)
+    });
+    users.map(|(id, _)| id.clone()).collect()
+}
+
+/// The node for slots that share data. It must not have the data of other slots at the same locations.
+fn new_node(
+    view: &View,
+    request: &RestoreRequest,
+    users: &[InstanceId],
+    is_offsite: bool,
+    plan: &RestorePlan,
+) -> Option<Name> {
+    let datasets = users.iter().filter_map(|id| data::of(view, id)).flat_map(|data| &data.value.datasets);
+    let locations = Vec::from_iter(datasets.map(|dataset| &dataset.location));
+    let chosen_before = users.iter().find_map(|id| plan.instances.get(id));
+    let wanted = chosen_before.or(request.node.as_ref());
+    let can_take = |node: &&Name| {
+        let no_tags = BTreeMap::new();
+        let tags = view.tags(node).unwrap_or(&no_tags);
+        let mut groups = users.iter().filter_map(|id| view.groups.get(&id.group));
+        let is_allowed = groups.all(|group| group.spec.placement.allows(node, tags));
+        let is_ready = responds(view, node) && !view.node_goals.contains_key(*node);
+        let reaches_backup = !is_offsite || !view.is_worker(node);
+        let mut planned = plan.parts.iter().filter(|part| part.node == **node && !users.contains(&part.instance));
+        let is_taken = planned.any(|part| locations.iter().any(|location| part.contents.contains_key(*location)));
+        is_allowed && is_ready && reaches_backup && !is_taken && users_of(view, node, &locations).is_empty()
+    };
+    let nodes = view.nodes.keys().filter(|node| wanted.is_none_or(|wanted| wanted == *node)).filter(can_take);
+    nodes.min_by_key(|node| view.assignments.ids_on(node).len()).cloned()
+}
+
+fn doubts(view: &View, slot: &DataSlot, (repository, backup): FoundBackup<'_>) -> Vec<String> {
+    let title = format!("the backup {} of {}", short_id(&backup.id), slot.id);
+    let mut doubts = Vec::new();
+    if backup.changed_meanwhile {
+        doubts.push(format!("files changed while {title} was made, so they may not fit together"));
+    }
+    if backup.integrity() == Some(Integrity::CorruptDatabase) {
+        doubts.push(format!("{title} has a corrupt SQLite database"));
+    }
+    if repository.is_damaged {
+        doubts.push(format!("{title} is in a damaged repository; if it cannot be read, nothing is changed"));
+    }
+    let earlier = candidates(view, slot).into_iter().map(|(_, other)| other).filter(|other| other.at < backup.at);
+    if let Some(previous) = earlier.max_by_key(|other| other.at)
+        && previous.node == backup.node
+        && let Some(location) = previous.precedes_loss.first()
+    {
+        let id = short_id(&previous.id);
+        doubts.push(format!("{title} has less than half of {location}; `--backup {id}` has it as it was before"));
+    }
+    doubts
+}
+
+/// The data that a slot leaves on its lost node, and gets from no backup.
+fn data_left_behind(view: &View, plan: &RestorePlan) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for (id, node) in &plan.lost {
+        let Some(data) = data::of(view, id) else { continue };
+        let parts = plan.parts.iter().filter(|part| plan.instances.get(id) == Some(&part.node));
+        let restored = Vec::from_iter(parts.flat_map(|part| part.contents.keys()));
+        for dataset in data.datasets.iter().filter(|dataset| dataset.has_files) {
+            let is_used = DataUse::of(view, id, data, &dataset.node, &dataset.location) != DataUse::Orphaned;
+            if is_used && !restored.iter().any(|location| Path::new(&dataset.location).starts_with(location)) {
+                warnings.push(format!("{id} starts without {}, which stays on {node}", dataset.location));
+            }
+        }
+    }
+    warnings
+}

@@ -1,0 +1,175 @@
+//! The phases of a restore. Each change of the phase is one transaction, together with its effect on the instances.
+
+use super::super::request::BackupError;
+use super::super::slot::is_gone;
+use super::plan::{RestoreRequest, plan};
+use crate::features::data;
+use regrow_model::backup::{Restore, RestorePhase, short_id};
+use regrow_model::data::DataState;
+use regrow_model::desired::{Assignment, Goal};
+use regrow_model::event::{Draft, EventKind};
+use regrow_model::key::{Change, Record};
+use regrow_model::limits::truncated_output;
+use regrow_model::observed::{Data, Phase};
+use regrow_model::{CauseId, InstanceId, Name, Recorded, Ref, Time, View};
+
+/// The next work of a restore.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum RestoreWork {
+    /// The nodes unpack the backups beside the data.
+    Fetch,
+    /// The nodes put them in place.
+    Replace,
+    /// Only the records change.
+    Record(RestoreProgress),
+}
+
+/// An event in a restore.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum RestoreProgress {
+    /// All backups are unpacked, so the instances are to stop.
+    Fetched,
+    /// No instance runs, and none can start.
+    Stopped,
+    /// All data is in place.
+    Replaced,
+    /// The work of its phase has failed, for this reason.
+    Failed(String),
+}
+
+/// `None`: it has ended, or waits for its instances.
+pub fn next_work(view: &View, restore: &Restore) -> Option<RestoreWork> {
+    let record = |progress| Some(RestoreWork::Record(progress));
+    let lost = restore.parts.iter().find(|part| is_gone(view, &part.node));
+    match restore.phase {
+        RestorePhase::Fetching => Some(RestoreWork::Fetch),
+        RestorePhase::Stopping if let Some(part) = lost => {
+            record(RestoreProgress::Failed(format!("the node {} has failed", part.node)))
+        }
+        // A new instance can have been assigned in the same moment.
+        RestorePhase::Stopping if restore.instances.keys().any(|id| to_stop(view, id).is_some()) => {
+            record(RestoreProgress::Fetched)
+        }
+        RestorePhase::Stopping if restore.instances.keys().any(|id| is_running(view, id)) => None,
+        RestorePhase::Stopping => record(RestoreProgress::Stopped),
+        RestorePhase::Replacing => Some(RestoreWork::Replace),
+        RestorePhase::Done | RestorePhase::Failed => None,
+    }
+}
+
+pub(in super::super) fn start(
+    view: &View,
+    request: &RestoreRequest,
+    cause: &CauseId,
+    now: Time,
+) -> Result<Recorded, BackupError> {
+    let plan = plan(view, request)?;
+    if request.confirmed.is_some_and(|confirmed| confirmed != plan.id()) {
+        return Err(BackupError::PlanChanged);
+    }
+    let mut keeps_stopped = false;
+    for (name, other) in view.restores.iter().filter(|(_, other)| other.is_active()) {
+        let is_stuck = other.problem.is_some();
+        let is_covered = other.instances.keys().all(|id| plan.instances.contains_key(id));
+        if *name == plan.name && is_stuck && is_covered {
+            keeps_stopped = true;
+        } else if let Some(id) = other.instances.keys().find(|id| *name == plan.name || plan.instances.contains_key(id))
+        {
+            return Err(BackupError::Restoring(id.clone()));
+        }
+    }
+    let restore = Restore {
+        app: request.selection.app.clone(),
+        parts: plan.parts,
+        instances: plan.instances,
+        phase: RestorePhase::Fetching,
+        keeps_stopped,
+        problem: None,
+        at: now,
+        cause: cause.clone(),
+    };
+    let events = restore.parts.iter().map(|part| {
+        let backup = short_id(&part.backup);
+        let message = format!("restores the backup {backup} of {} on {}", part.taken_at.utc(), part.node);
+        Draft::new(EventKind::DataRestore, Ref::instance(&part.instance), message, cause)
+    });
+    let events = events.collect();
+    Ok(Recorded { changes: vec![Change::Put(Record::Restore(plan.name, Box::new(restore)))], events })
+}
+
+/// Progress that does not fit the record is from an earlier leader, and is dropped.
+pub(in super::super) fn advance(
+    view: &View,
+    name: &Name,
+    cause: &CauseId,
+    progress: &RestoreProgress,
+    now: Time,
+) -> Recorded {
+    let Some(known) = view.restores.get(name).filter(|known| known.cause == *cause) else { return Recorded::default() };
+    let mut restore = Restore::clone(known);
+    let mut recorded = Recorded::default();
+    match (known.phase, progress) {
+        (RestorePhase::Fetching | RestorePhase::Stopping, RestoreProgress::Fetched) => {
+            restore.phase = RestorePhase::Stopping;
+            recorded.changes.extend(known.instances.keys().filter_map(|id| stop(view, id, cause, now)));
+        }
+        (RestorePhase::Stopping, RestoreProgress::Stopped) => restore.phase = RestorePhase::Replacing,
+        (RestorePhase::Replacing, RestoreProgress::Replaced) => {
+            restore.phase = RestorePhase::Done;
+            restore.problem = None;
+            recorded.changes.extend(known.instances.iter().filter_map(|(id, node)| adopt(view, id, node, cause, now)));
+            recorded.events = events(known, EventKind::DataRestore, "its data is restored");
+        }
+        (RestorePhase::Fetching | RestorePhase::Stopping, RestoreProgress::Failed(reason)) => {
+            restore.phase = RestorePhase::Failed;
+            restore.problem = Some(truncated_output(reason));
+            let message = format!("cannot restore its data, and has not changed it: {}", truncated_output(reason));
+            recorded.events = events(known, EventKind::BackupFailed, &message);
+        }
+        (RestorePhase::Replacing, RestoreProgress::Failed(reason)) if known.problem.is_none() => {
+            restore.problem = Some(truncated_output(reason));
+            let message = format!("stays stopped until its restored data is in place: {}", truncated_output(reason));
+            recorded.events = events(known, EventKind::BackupFailed, &message);
+        }
+        _ => return Recorded::default(),
+    }
+    recorded.changes.push(Change::Put(Record::Restore(name.clone(), Box::new(restore))));
+    recorded
+}
+
+fn events(restore: &Restore, kind: EventKind, message: &str) -> Vec<Draft> {
+    let event = |id| Draft::new(kind, Ref::instance(id), message, &restore.cause);
+    restore.parts.iter().map(|part| event(&part.instance)).collect()
+}
+
+/// The assignment of a slot whose node runs it, or may start it.
+fn to_stop<'a>(view: &'a View, id: &InstanceId) -> Option<&'a Assignment> {
+    let assignment = view.assignments.get(id)?;
+    let life = view.instances.get(id).filter(|life| life.incarnation == assignment.incarnation);
+    let has_ended = life.is_some_and(|life| life.phase == Phase::Exited);
+    (assignment.goal == Goal::Run && !has_ended && !is_gone(view, &assignment.node)).then_some(&**assignment)
+}
+
+fn is_running(view: &View, id: &InstanceId) -> bool {
+    view.instances.get(id).is_some_and(|life| life.phase != Phase::Exited && !is_gone(view, &life.node))
+}
+
+/// The user has confirmed it, so no safety limit holds it back.
+fn stop(view: &View, id: &InstanceId, cause: &CauseId, now: Time) -> Option<Change> {
+    let goal = if view.is_healthy(id) { Goal::Drain } else { Goal::Stop };
+    let next = Assignment { goal, cause: cause.clone(), at: now, ..to_stop(view, id)?.clone() };
+    Some(Change::Put(Record::Assignment(id.clone(), Box::new(next))))
+}
+
+/// Ties a slot to the node with the restored data, and lets it start on that data.
+fn adopt(view: &View, id: &InstanceId, node: &Name, cause: &CauseId, now: Time) -> Option<Change> {
+    let before = data::of(view, id)?;
+    let mut data = if before.node == *node { Data::clone(before) } else { data::moved(view, before, node, cause, now) };
+    // For a slot that starts much later, the confirmation would cover other data. Restored files have no marker, and are used.
+    let starts_now =
+        view.assignments.contains_key(id) && view.groups.get(&id.group).is_some_and(|group| !group.spec.once);
+    if starts_now {
+        data.state = DataState::Accepted;
+    }
+    Some(Change::Put(Record::Data(id.clone(), data)))
+}

@@ -1,0 +1,210 @@
+//! The step that is due for each slot.
+
+use super::slot::{self, DataSlot, is_gone, responds};
+use super::{repository, restore, status};
+use crate::features::span;
+use regrow_backoff::Backoff;
+use regrow_model::backup::{BackupCatalog, BackupPlace, BackupStep, DataBackup, Repository, RepositoryAddress};
+use regrow_model::spec::Backups;
+use regrow_model::{Name, Revision, Time, View};
+use std::time::Duration;
+
+/// The longest time before the first backup of new data. A first deploy has ended by then.
+const FIRST_DELAY: Duration = Duration::from_secs(600);
+/// A backup is late when two are missing, and so much more time has passed.
+const LATE_MARGIN: Duration = Duration::from_secs(600);
+const PRUNE_INTERVAL_MAX: Duration = Duration::from_secs(86_400);
+const RETRY: Backoff = Backoff::secs(60, 900);
+
+/// The work of all slots.
+#[derive(Debug, Default)]
+pub struct Schedule {
+    /// At most one step of each slot, the most urgent first.
+    pub due: Vec<DueStep>,
+    /// The slots whose missing backups are not recorded as a failure yet, each with the reason.
+    pub overdue: Vec<(DataSlot, String)>,
+    /// When the next step is due.
+    pub recheck_at: Option<Time>,
+}
+
+/// One step for one slot.
+#[derive(Clone, Debug, PartialEq)]
+pub struct DueStep {
+    /// The slot.
+    pub slot: DataSlot,
+    /// The repository that it works on.
+    pub repository: RepositoryAddress,
+    /// The work.
+    pub work: Work,
+    /// The request that it serves.
+    pub request: Option<Revision>,
+    /// When it is due.
+    pub at: Time,
+}
+
+/// The details of a [`BackupStep`].
+#[derive(Clone, Debug, PartialEq)]
+pub enum Work {
+    /// A backup of the slot's sources.
+    Take {
+        /// The repository's newest backup. `None`: the repository may have to be created.
+        parent: Option<String>,
+    },
+    /// A test restore of this backup.
+    Verify(DataBackup),
+    /// The deletion of these snapshots.
+    Prune(Vec<String>),
+}
+
+struct SlotPlanner<'a> {
+    view: &'a View,
+    settings: &'a Backups,
+    slot: &'a DataSlot,
+    catalog: &'a BackupCatalog,
+    /// The oldest first.
+    backups: Vec<(&'a Repository, &'a DataBackup)>,
+}
+
+/// The steps that are due now.
+pub fn plan(view: &View, now: Time) -> Schedule {
+    let settings = slot::settings(view);
+    let no_backups = BackupCatalog::default();
+    let mut schedule = Schedule::default();
+    for slot in slot::all(view).iter().filter(|slot| !restore::is_involved(view, &slot.id)) {
+        let catalog = slot.catalog(view).unwrap_or(&no_backups);
+        let planner = SlotPlanner { view, settings: &settings, slot, catalog, backups: slot.backups(view) };
+        schedule.overdue.extend(planner.overdue(now).map(|reason| (slot.clone(), reason)));
+        let steps = [planner.take(), planner.verify(), planner.prune()];
+        match steps.into_iter().flatten().min_by_key(|step| step.at) {
+            Some(step) if step.at <= now => schedule.due.push(step),
+            Some(step) => schedule.recheck_at = schedule.recheck_at.into_iter().chain([step.at]).min(),
+            None => {}
+        }
+    }
+    schedule.due.sort_by_key(|step| step.at);
+    schedule
+}
+
+impl DueStep {
+    /// The node that runs restic.
+    pub fn node(&self) -> &Name {
+        match self.work {
+            Work::Take { .. } => &self.slot.node,
+            Work::Verify(_) | Work::Prune(_) => self.maintainer(),
+        }
+    }
+
+    /// The control node that creates, verifies and prunes the repository.
+    pub fn maintainer(&self) -> &Name {
+        match &self.repository.place {
+            BackupPlace::Node(node) => node,
+            BackupPlace::Offsite(_) => &self.slot.node,
+        }
+    }
+}
+
+impl Work {
+    /// Its kind.
+    pub fn step(&self) -> BackupStep {
+        match self {
+            Work::Take { .. } => BackupStep::Take,
+            Work::Verify(_) => BackupStep::Verify,
+            Work::Prune(_) => BackupStep::Prune,
+        }
+    }
+}
+
+impl SlotPlanner<'_> {
+    fn take(&self) -> Option<DueStep> {
+        let address = repository::next(self.view, self.slot, self.settings);
+        let in_repository = self.backups.iter().rfind(|(repository, _)| repository.address == address);
+        let is_new_target = in_repository.is_none() && matches!(address.place, BackupPlace::Offsite(_));
+        let regular = match self.backups.last() {
+            None => self.slot.since.after(FIRST_DELAY.min(self.settings.every.0)),
+            Some((repository, newest)) if is_new_target || self.is_lost(repository) => newest.at,
+            Some((_, newest)) => newest.at.after(self.settings.every.0),
+        };
+        let parent = in_repository.map(|(_, backup)| backup.id.clone());
+        self.step(address, Work::Take { parent }, Some(regular))
+    }
+
+    fn verify(&self) -> Option<DueStep> {
+        let (repository, newest) = self.backups.last()?;
+        let verifications = repository.backups.iter().filter_map(|backup| backup.verification);
+        let regular = match verifications.map(|verification| verification.at).max() {
+            _ if repository.is_damaged || !self.is_maintained(repository) => None,
+            Some(last) => Some(last.after(self.settings.verify_every.0)),
+            None => Some(newest.at),
+        };
+        self.step(repository.address.clone(), Work::Verify(DataBackup::clone(newest)), regular)
+    }
+
+    fn prune(&self) -> Option<DueStep> {
+        let needs_pruning = |repository: &&Repository| {
+            !repository.expired.is_empty() && !repository.is_damaged && self.is_maintained(repository)
+        };
+        // An earlier repository comes first, because the current one always has more.
+        let repository = self.catalog.repositories.iter().find(needs_pruning)?;
+        let regular = self.catalog.pruned_at.after(self.settings.verify_every.0.min(PRUNE_INTERVAL_MAX));
+        self.step(repository.address.clone(), Work::Prune(repository.expired.clone()), Some(regular))
+    }
+
+    /// `regular`: when it is due without a request or a failure; `None`: only a request starts it.
+    fn step(&self, repository: RepositoryAddress, work: Work, regular: Option<Time>) -> Option<DueStep> {
+        let kind = work.step();
+        let request = self.catalog.requested.get(&kind).copied();
+        let step = DueStep { slot: self.slot.clone(), repository, work, request, at: Time::default() };
+        // A user gets the reason if the node does not respond.
+        if request.is_some() {
+            return Some(step);
+        }
+        let regular = regular.filter(|_| self.slot.is_backed_up && responds(self.view, step.node()))?;
+        Some(DueStep { at: self.retry_at(kind).unwrap_or(regular), ..step })
+    }
+
+    fn retry_at(&self, step: BackupStep) -> Option<Time> {
+        let failure = self.catalog.failures.get(&step)?;
+        let newest = self.backups.last().map(|(_, newest)| newest);
+        if step == BackupStep::Verify && newest.is_some_and(|newest| newest.verification.is_some()) {
+            // The same backup would have the same result.
+            return None;
+        }
+        // Other settings may be what was missing.
+        let applied_at = self.view.cluster.as_ref().map(|cluster| cluster.at).filter(|at| *at > failure.at);
+        Some(applied_at.unwrap_or(failure.at.after(RETRY.after(failure.count).min(self.settings.every.0))))
+    }
+
+    fn is_lost(&self, repository: &Repository) -> bool {
+        let is_on_lost_node = matches!(&repository.address.place, BackupPlace::Node(node) if is_gone(self.view, node));
+        repository.is_damaged || is_on_lost_node
+    }
+
+    /// An earlier target is left as it is: the credentials are those of the present one.
+    fn is_maintained(&self, repository: &Repository) -> bool {
+        match &repository.address.place {
+            BackupPlace::Node(node) => responds(self.view, node),
+            BackupPlace::Offsite(target) => {
+                self.settings.to.as_ref() == Some(target) && !self.view.is_worker(&self.slot.node)
+            }
+        }
+    }
+
+    fn overdue(&self, now: Time) -> Option<String> {
+        if !self.slot.is_backed_up {
+            return None;
+        }
+        let failure = self.catalog.failures.get(&BackupStep::Take);
+        if is_gone(self.view, &self.slot.node) {
+            let hint = status::hint_for(self.view, self.slot)?;
+            let reason = format!("its node {} is not there; {hint}", self.slot.node);
+            return failure.is_none_or(|failure| failure.reason != reason).then_some(reason);
+        }
+        // Backups may have been turned on just now.
+        let applied_at = self.view.cluster.as_ref().map(|cluster| cluster.at).unwrap_or_default();
+        let last = self.backups.last().map_or(self.slot.since.max(applied_at), |(_, newest)| newest.at);
+        let every = self.settings.every;
+        let is_late = now > last.after(every.0 * 2 + LATE_MARGIN);
+        let reason = format!("there was none for {}, but one is due every {every}", span(now.since(last)));
+        (is_late && failure.is_none()).then_some(reason)
+    }
+}

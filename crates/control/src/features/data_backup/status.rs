@@ -1,0 +1,189 @@
+//! The state of the backups, for `status`, `explain`, `backup ls`, metrics and incidents.
+
+use super::slot::{self, DataSlot, Selection};
+use super::{catalog, restore};
+use crate::features::{data, span};
+use regrow_model::app::App;
+use regrow_model::backup::{BackupPlace, BackupStep, DataBackup, Integrity, RepositoryAddress, Restore};
+use regrow_model::{InstanceId, Name, Revision, Time, View};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// The backups of one slot at a glance.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct DataBackupStatus {
+    /// The slot.
+    pub instance: InstanceId,
+    /// Whether it gets regular backups.
+    pub is_scheduled: bool,
+    /// When its newest backup began.
+    pub newest: Option<Time>,
+    /// When the newest one began that a test restore has found intact.
+    pub verified: Option<Time>,
+    /// Where its newest backup is.
+    pub place: Option<BackupPlace>,
+    /// The limits of its protection.
+    pub notes: Vec<String>,
+    /// The steps that fail, and why.
+    pub problems: BTreeMap<BackupStep, String>,
+    /// The steps that a user waits for.
+    pub requested: BTreeSet<BackupStep>,
+}
+
+/// All that is known of some slots' backups.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct BackupListing {
+    /// The store's revision that this is of.
+    pub revision: Revision,
+    /// When this was made.
+    pub at: Time,
+    /// The slots that have data now.
+    pub instances: Vec<DataBackupStatus>,
+    /// Their backups, and those of removed slots: by slot, the oldest first.
+    pub backups: Vec<ListedBackup>,
+    /// Their last restores, by name.
+    pub restores: BTreeMap<Name, Restore>,
+}
+
+/// A backup with its place.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ListedBackup {
+    /// The slot that it was made for.
+    pub instance: InstanceId,
+    /// Its repository.
+    pub repository: RepositoryAddress,
+    /// The backup.
+    #[serde(flatten)]
+    pub backup: DataBackup,
+}
+
+impl DataBackupStatus {
+    /// As `12m ago, on n2; verified: 3h ago`.
+    pub fn summary(&self, now: Time) -> String {
+        let ago = |at: Time| format!("{} ago", span(Duration::from_secs(now.since(at).as_secs())));
+        let Some((newest, place)) = self.newest.zip(self.place.as_ref()) else {
+            return if self.is_scheduled { "none yet" } else { "off" }.to_owned();
+        };
+        let verified = self.verified.map_or("none".to_owned(), ago);
+        format!("{}, on {place}; last verified: {verified}", ago(newest))
+    }
+
+    fn of(view: &View, slot: &DataSlot) -> DataBackupStatus {
+        let backups = slot.backups(view);
+        let newest = backups.last();
+        let verified = backups.iter().rfind(|(_, backup)| backup.integrity() == Some(Integrity::Intact));
+        let failures = slot.catalog(view).into_iter().flat_map(|catalog| &catalog.failures);
+        let problems =
+            failures.map(|(step, failure)| (*step, format!("cannot {}: {}", catalog::action(*step), failure.reason)));
+        DataBackupStatus {
+            instance: slot.id.clone(),
+            is_scheduled: slot.is_backed_up,
+            newest: newest.map(|(_, backup)| backup.at),
+            verified: verified.map(|(_, backup)| backup.at),
+            place: newest.map(|(repository, _)| repository.address.place.clone()),
+            notes: newest
+                .map(|(repository, backup)| notes(view, &repository.address.place, backup))
+                .unwrap_or_default(),
+            problems: problems.collect(),
+            requested: slot.catalog(view).into_iter().flat_map(|catalog| catalog.requested.keys().copied()).collect(),
+        }
+    }
+}
+
+/// The backups of some slots.
+pub fn listing(view: &View, selection: &Selection, now: Time) -> BackupListing {
+    let mut backups = Vec::new();
+    for (id, catalog) in &view.data_backups {
+        for repository in
+            catalog.repositories.iter().filter(|repository| selection.contains(id, repository.app.as_ref()))
+        {
+            backups.extend(repository.backups.iter().map(|backup| ListedBackup {
+                instance: id.clone(),
+                repository: repository.address.clone(),
+                backup: backup.clone(),
+            }));
+        }
+    }
+    backups.sort_by_key(|listed| (listed.instance.clone(), listed.backup.at));
+    let is_selected =
+        |restore: &Restore| restore.parts.iter().any(|part| selection.contains(&part.instance, restore.app.as_ref()));
+    let restores = view.restores.iter().filter(|(_, restore)| is_selected(restore));
+    BackupListing {
+        revision: view.revision,
+        at: now,
+        instances: selection.slots(view).iter().map(|slot| DataBackupStatus::of(view, slot)).collect(),
+        backups,
+        restores: restores.map(|(name, restore)| (name.clone(), Restore::clone(restore))).collect(),
+    }
+}
+
+/// Whether a step fails for one of a group's slots that gets regular backups.
+pub fn is_failing(view: &View, group: &Name) -> bool {
+    let has_failures = |id: &InstanceId| view.data_backups.get(id).is_some_and(|catalog| !catalog.failures.is_empty());
+    let is_failing_slot = |slot: &DataSlot| slot.id.group == *group && slot.is_backed_up && has_failures(&slot.id);
+    // Most groups have no failure, and need no list of all slots.
+    view.data_backups.keys().any(|id| id.group == *group && has_failures(id))
+        && slot::all(view).iter().any(is_failing_slot)
+}
+
+/// The slots that get regular backups.
+pub(crate) fn statuses(view: &View) -> Vec<DataBackupStatus> {
+    slot::all(view).iter().filter(|slot| slot.is_backed_up).map(|slot| DataBackupStatus::of(view, slot)).collect()
+}
+
+/// The lines about a group's backups.
+pub(crate) fn explained(view: &View, group: &Name, now: Time) -> Vec<String> {
+    let mut lines = Vec::new();
+    for status in statuses(view).into_iter().filter(|status| status.instance.group == *group) {
+        let id = &status.instance;
+        lines.push(format!("backup of {id}: {}", status.summary(now)));
+        lines.extend(status.problems.values().map(|problem| format!("{id} {problem}")));
+        lines.extend(status.notes.iter().map(|note| format!("backup of {id}: {note}")));
+    }
+    lines
+}
+
+/// The command that starts a slot of a lost node elsewhere, if it has a backup. A plan keeps this text, so it has no age.
+pub(crate) fn restore_hint(view: &View, id: &InstanceId) -> Option<String> {
+    if view.data_backups.is_empty() {
+        return None;
+    }
+    let data = data::of(view, id)?;
+    let uses = |slot: &DataSlot| slot.sources.iter().any(|source| data.current(&source.location).is_some());
+    let slots = slot::all(view);
+    slots.iter().filter(|slot| slot.node == data.node && uses(slot)).find_map(|slot| hint_for(view, slot))
+}
+
+pub(super) fn hint_for(view: &View, slot: &DataSlot) -> Option<String> {
+    let (_, backup) = restore::newest_usable(view, slot)?;
+    let selection = match slot.app.as_ref().and_then(|app| App::of(view, app)) {
+        Some(app) => format!("--app {}", app.shown_name()),
+        None => format!("--group {}", slot.id.group),
+    };
+    Some(format!(
+        "`regrow backup restore {selection} --lost` starts it elsewhere, on its backup of {}",
+        backup.at.utc()
+    ))
+}
+
+fn notes(view: &View, place: &BackupPlace, newest: &DataBackup) -> Vec<String> {
+    let has_target = slot::settings(view).to.is_some();
+    let of_place = match place {
+        BackupPlace::Node(node) if slot::is_gone(view, node) => Some("out of reach, because its node is not there"),
+        BackupPlace::Node(_) if has_target && view.is_worker(&newest.node) => {
+            Some("not off-site: the backups of a worker stay on a control node")
+        }
+        BackupPlace::Node(node) if *node == newest.node => {
+            Some("on the same node as the data, so it protects only against mistakes: set `backups.to`")
+        }
+        BackupPlace::Node(_) => Some("not off-site: set `backups.to`"),
+        BackupPlace::Offsite(_) if view.recovery_key.as_ref().is_some_and(|key| !key.was_shown) => {
+            Some("unreadable if this cluster is lost: run `regrow backup key`, and keep the key elsewhere")
+        }
+        BackupPlace::Offsite(_) => None,
+    };
+    let of_files =
+        newest.changed_meanwhile.then_some("files changed while they were copied, so they may not fit together");
+    of_place.into_iter().chain(of_files).map(str::to_owned).collect()
+}

@@ -1,0 +1,285 @@
+//! The schedule, the backups that stay, and the phases of a restore.
+
+use super::restore::{BackupChoice, RestoreProgress, RestoreRequest, RestoreWork, next_work};
+use super::schedule::{DueStep, Work};
+use super::*;
+use crate::apply::{self, OrderError};
+use crate::reconcile::Command;
+use crate::world::{Fate, World, id, name};
+use regrow_model::backup::{BackupContent, BackupPlace, DataBackup, Integrity, RestorePhase, Verification};
+use regrow_model::event::EventKind;
+use regrow_model::feature::Feature;
+use regrow_model::key::Record;
+use regrow_model::observed::{self, Phase};
+use regrow_model::{Action, Name, Time};
+use std::time::Duration;
+
+const MINUTE: Duration = Duration::from_secs(60);
+const HOUR: Duration = Duration::from_secs(3_600);
+const DB: &str = "db: {command: [v1], data: [tables]}";
+
+fn command(world: &mut World, command: Command) -> Result<(), OrderError> {
+    let cause = world.cause();
+    let (_, recorded) = command.work_out(&world.view, &cause, world.now)?;
+    world.commit(recorded);
+    Ok(())
+}
+
+fn request(world: &mut World, request: Request) -> Result<(), OrderError> {
+    command(world, Command::Backup(Box::new(request)))
+}
+
+fn apply(world: &mut World, sections: &str, groups: &str) {
+    let files = [("regrow.yaml".to_owned(), format!("cluster: shop\n{sections}\ngroups: {{{groups}}}"))];
+    let resolved = apply::resolve("/srv", &files, &Default::default()).expect("a valid spec");
+    command(world, Command::Apply(Box::new(resolved))).expect("it is applied");
+    world.pass(MINUTE);
+}
+
+fn running(nodes: usize, sections: &str, groups: &str) -> World {
+    let mut world = World::new();
+    world.nodes(nodes);
+    for (node, record) in world.view.nodes.clone() {
+        let http = Some(format!("https://{node}:8500"));
+        world.put(Record::Node(node, observed::Node { features: Feature::known(), http, ..(*record).clone() }));
+    }
+    apply(&mut world, sections, groups);
+    world
+}
+
+fn home(world: &World, slot: &str) -> Name {
+    world.view.data[&id(slot)].node.clone()
+}
+
+fn due(world: &World) -> Vec<DueStep> {
+    schedule::plan(&world.view, world.now).due
+}
+
+/// Does all that is due. Each location has so many files, and each test restore has this result.
+fn work(world: &mut World, files: u64, integrity: Integrity) {
+    while let Some(due) = due(world).pop() {
+        let result = match &due.work {
+            Work::Take { .. } => StepResult::Taken(due.repository.clone(), backup(world, &due.slot, files)),
+            Work::Verify(backup) => StepResult::Verified {
+                backup: backup.id.clone(),
+                verification: Verification { at: world.now, integrity },
+                problem: (integrity != Integrity::Intact).then(|| "it is damaged".to_owned()),
+            },
+            Work::Prune(expired) => StepResult::Pruned(expired.clone()),
+        };
+        let is_damaged = matches!(&result, StepResult::Verified { problem: Some(_), .. });
+        let step = due.work.step();
+        let report = StepReport { instance: due.slot.id, app: None, step, request: due.request, result };
+        request(world, Request::Report(report)).expect("it is recorded");
+        if is_damaged {
+            return;
+        }
+    }
+}
+
+fn backup(world: &World, slot: &DataSlot, files: u64) -> DataBackup {
+    let content = |source: &DataSource| BackupContent { path: source.path.clone(), files, bytes: files * 100 };
+    DataBackup {
+        id: format!("{:08x}{:056x}", world.view.revision.0, 0),
+        at: world.now,
+        node: slot.node.clone(),
+        contents: slot.sources.iter().map(|source| (source.location.clone(), content(source))).collect(),
+        changed_meanwhile: false,
+        is_manual: false,
+        precedes_loss: Default::default(),
+        verification: None,
+    }
+}
+
+fn hours(world: &mut World, count: usize, files: u64) {
+    for _ in 0..count {
+        world.now = world.now.after(HOUR);
+        work(world, files, Integrity::Intact);
+    }
+}
+
+fn backups(world: &World) -> Vec<ListedBackup> {
+    listing(&world.view, &Selection::default(), world.now).backups
+}
+
+fn of_group(group: &str) -> RestoreRequest {
+    RestoreRequest { selection: Selection { app: None, group: Some(name(group)) }, ..RestoreRequest::default() }
+}
+
+fn advance(world: &mut World, progress: RestoreProgress) {
+    let (name, restore) = world.view.restores.first_key_value().expect("a restore");
+    request(world, Request::Advance(name.clone(), restore.cause.clone(), progress)).expect("it is recorded");
+}
+
+fn next(world: &World) -> Option<RestoreWork> {
+    next_work(&world.view, world.view.restores.values().next().expect("a restore"))
+}
+
+fn runs(world: &World, slot: &str) -> bool {
+    world.view.instances.get(&id(slot)).is_some_and(|instance| instance.phase != Phase::Exited)
+}
+
+#[test]
+fn only_the_section_the_key_or_edition_2_turn_backups_on() {
+    for (sections, key, expected) in [
+        ("", "", 0),
+        ("", "backup: true,", 1),
+        ("backups: {}", "", 1),
+        ("backups: {}", "backup: false,", 0),
+        ("backups: {enabled: false}", "", 0),
+        ("edition: 2", "", 1),
+        ("edition: 2\nbackups: {enabled: false}", "", 0),
+    ] {
+        let mut world = running(3, sections, &format!("db: {{{key} command: [v1], data: [tables]}}"));
+        assert!(due(&world).is_empty(), "new data waits");
+        hours(&mut world, 1, 10);
+        assert_eq!(backups(&world).len(), expected, "{sections} {key}");
+    }
+}
+
+#[test]
+fn backups_stay_on_one_other_node_until_it_fails_or_there_is_a_target() {
+    let mut world = running(3, "backups: {}", DB);
+    hours(&mut world, 3, 10);
+    let BackupPlace::Node(first) = backups(&world)[0].repository.place.clone() else { panic!("on a node") };
+    assert_ne!(first, home(&world, "db-0"));
+    assert!(backups(&world).iter().all(|listed| listed.repository.place == BackupPlace::Node(first.clone())));
+
+    world.lose(first.as_str());
+    world.pass(MINUTE);
+    work(&mut world, 10, Integrity::Intact);
+    let second = backups(&world)[3].repository.place.to_string();
+    assert!(second != first.as_str() && second != home(&world, "db-0").as_str(), "{second}");
+
+    apply(&mut world, "backups: {to: 's3://bucket/prod'}", DB);
+    assert_eq!(due(&world)[0].repository.place, BackupPlace::Offsite("s3://bucket/prod".into()), "at once");
+}
+
+#[test]
+fn a_year_keeps_a_bounded_list_with_the_last_backup_before_a_loss() {
+    let mut world = running(1, "backups: {}", DB);
+    hours(&mut world, 30, 10);
+    let last_good = backups(&world).pop().expect("a backup").backup.id;
+    hours(&mut world, 24 * 365, 0);
+    let kept = backups(&world);
+    assert!((24..=24 + 14 + 6 + 2).contains(&kept.len()), "{}", kept.len());
+    assert_eq!(kept[0].backup.id, last_good);
+    let repository = &world.view.data_backups[&id("db-0")].repositories[0];
+    assert!(repository.expired.len() <= 24, "the others are pruned");
+}
+
+#[test]
+fn a_damaged_backup_is_an_incident_and_the_next_one_shares_nothing_with_it() {
+    let mut world = running(1, "backups: {verify_every: 1h}", DB);
+    hours(&mut world, 1, 10);
+    world.now = world.now.after(HOUR);
+    work(&mut world, 10, Integrity::Damaged);
+    assert!(is_failing(&world.view, &name("db")));
+    assert_eq!(world.told(EventKind::BackupFailed).len(), 1);
+    let damaged = backups(&world).pop().expect("a backup").backup;
+    assert_eq!(damaged.integrity(), Some(Integrity::Damaged));
+    let plan = restore::plan(&world.view, &of_group("db")).expect("an earlier one is left");
+    assert_ne!(plan.parts[0].backup, damaged.id);
+
+    let step = due(&world).remove(0);
+    assert_eq!((step.repository.name.as_str(), step.work), ("db-0.2", Work::Take { parent: None }));
+    hours(&mut world, 1, 10);
+    assert!(!is_failing(&world.view, &name("db")));
+}
+
+#[test]
+fn a_late_backup_is_reported_once() {
+    let mut world = running(1, "backups: {}", DB);
+    hours(&mut world, 1, 10);
+    assert!(schedule::plan(&world.view, world.now.after(HOUR * 2)).overdue.is_empty());
+    world.now = world.now.after(HOUR * 3);
+    let (slot, reason) = schedule::plan(&world.view, world.now).overdue.remove(0);
+    assert_eq!(reason, "there was none for 3h, but one is due every 1h");
+    let step = regrow_model::backup::BackupStep::Take;
+    let report = StepReport { instance: slot.id, app: None, step, request: None, result: StepResult::Failed(reason) };
+    request(&mut world, Request::Report(report)).expect("it is recorded");
+    assert!(schedule::plan(&world.view, world.now).overdue.is_empty());
+    assert!(is_failing(&world.view, &name("db")));
+}
+
+#[test]
+fn a_restore_replaces_data_only_while_all_its_users_are_stopped() {
+    let mut world = running(1, "backups: {}", &format!("{DB}, report: {{command: [v1], data: [tables/daily]}}"));
+    hours(&mut world, 2, 10);
+    let first = backups(&world).remove(0).backup;
+    let at = BackupChoice::At(first.at.after(MINUTE));
+    request(&mut world, Request::Restore(RestoreRequest { backup: at, ..of_group("db") })).expect("it starts");
+    assert_eq!(world.view.restores[&name("db")].parts[0].backup, first.id);
+    assert!(request(&mut world, Request::Restore(of_group("report"))).is_err(), "it has the same data");
+    world.pass(HOUR);
+    assert!(due(&world).is_empty());
+    assert!(runs(&world, "db-0") && runs(&world, "report-0"));
+    assert_eq!(next(&world), Some(RestoreWork::Fetch));
+
+    advance(&mut world, RestoreProgress::Fetched);
+    for _ in 0..10 {
+        world.round(|planned| if matches!(planned.action, Action::Stop { .. }) { Fate::Left } else { Fate::Done });
+        assert_eq!(next(&world), None);
+    }
+    world.pass(MINUTE);
+    assert_eq!(next(&world), Some(RestoreWork::Record(RestoreProgress::Stopped)));
+    advance(&mut world, RestoreProgress::Stopped);
+    advance(&mut world, RestoreProgress::Failed("the disk is read-only".into()));
+    advance(&mut world, RestoreProgress::Fetched);
+    world.pass(HOUR);
+    assert!(!runs(&world, "db-0") && !runs(&world, "report-0"));
+    assert_eq!(next(&world), Some(RestoreWork::Replace));
+
+    world.pause(None);
+    advance(&mut world, RestoreProgress::Replaced);
+    world.pass(MINUTE);
+    assert!(runs(&world, "db-0") && runs(&world, "report-0"));
+}
+
+#[test]
+fn a_restore_that_cannot_fetch_or_whose_plan_has_changed_stops_nothing() {
+    let mut world = running(1, "backups: {}", DB);
+    assert_eq!(restore::plan(&world.view, &of_group("db")), Err(BackupError::NoBackup));
+    hours(&mut world, 1, 10);
+    let before_all = RestoreRequest { backup: BackupChoice::At(Time(1)), ..of_group("db") };
+    assert_eq!(restore::plan(&world.view, &before_all), Err(BackupError::NoBackup));
+    let shown = restore::plan(&world.view, &of_group("db")).expect("a plan").id();
+    hours(&mut world, 1, 1);
+    let confirmed = RestoreRequest { confirmed: Some(shown), ..of_group("db") };
+    assert_eq!(request(&mut world, Request::Restore(confirmed)), Err(BackupError::PlanChanged.into()));
+    let warnings = restore::plan(&world.view, &of_group("db")).expect("a plan").warnings;
+    assert!(warnings[0].contains("less than half of /srv/tables"), "{warnings:?}");
+
+    let incarnation = world.view.instances[&id("db-0")].incarnation;
+    request(&mut world, Request::Restore(of_group("db"))).expect("it starts");
+    advance(&mut world, RestoreProgress::Failed("it is damaged".into()));
+    world.pass(MINUTE);
+    assert_eq!(world.view.restores[&name("db")].phase, RestorePhase::Failed);
+    assert!(runs(&world, "db-0"));
+    assert_eq!(world.view.instances[&id("db-0")].incarnation, incarnation);
+}
+
+#[test]
+fn only_the_slot_of_a_lost_node_is_restored_and_never_onto_the_data_of_another() {
+    let mut world =
+        running(4, "backups: {to: /mnt/b}", "db: {command: [v1], size: 2, data: [tables], placement: {spread: node}}");
+    hours(&mut world, 1, 10);
+    let lost_only = RestoreRequest { lost: true, ..of_group("db") };
+    assert_eq!(restore::plan(&world.view, &lost_only), Err(BackupError::NothingLost));
+    let lost = home(&world, "db-0");
+    world.lose(lost.as_str());
+    let held = world.pass(MINUTE).held;
+    assert!(held[0].why.contains("`regrow backup restore --group db --lost`"), "{held:?}");
+    let onto_other = RestoreRequest { node: Some(home(&world, "db-1")), ..lost_only.clone() };
+    assert_eq!(restore::plan(&world.view, &onto_other), Err(BackupError::NoNode(id("db-0"))));
+
+    let neighbour = world.view.instances[&id("db-1")].incarnation;
+    request(&mut world, Request::Restore(lost_only)).expect("it starts");
+    for progress in [RestoreProgress::Fetched, RestoreProgress::Stopped, RestoreProgress::Replaced] {
+        advance(&mut world, progress);
+        world.pass(MINUTE);
+    }
+    assert!(world.view.is_healthy(&id("db-0")));
+    assert!(![lost, home(&world, "db-1")].contains(&home(&world, "db-0")));
+    assert_eq!(world.view.instances[&id("db-1")].incarnation, neighbour);
+}

@@ -1,0 +1,29 @@
+//! The metrics of the backups of data. Only the leader has them.
+
+use super::MetricKind::Gauge;
+use super::Page;
+use crate::features::data_backup::{self, DataBackupStatus};
+use regrow_model::{Time, View};
+
+pub(super) fn write(page: &mut Page, view: &View) {
+    let all = data_backup::statuses(view);
+    if all.is_empty() {
+        return;
+    }
+    let mut write = |name, help, value: fn(&DataBackupStatus) -> f64| {
+        let mut metric = page.metric(name, Gauge, help);
+        for status in &all {
+            metric.add(&[("slot", &status.instance.to_string())], value(status));
+        }
+    };
+    let help = "When the newest backup of an instance's data began; 0 if there is none.";
+    write("regrow_data_backup_last_timestamp_seconds", help, |status| seconds(status.newest));
+    let help = "When the newest backup began that a test restore has found intact; 0 if there is none.";
+    write("regrow_data_backup_last_verified_timestamp_seconds", help, |status| seconds(status.verified));
+    let help = "Whether the backups of an instance's data are late, fail or are damaged.";
+    write("regrow_data_backup_failing", help, |status| f64::from(u8::from(!status.problems.is_empty())));
+}
+
+fn seconds(time: Option<Time>) -> f64 {
+    time.map_or(0.0, |time| time.0 as f64 / 1_000.0)
+}

@@ -1,0 +1,57 @@
+//! Rules of the settings for backups of data.
+
+use super::super::diagnostic::Wrongs;
+use super::super::tree::At;
+use super::field;
+use regrow_model::limits::{BACKUP_INTERVAL_MIN, DATA_BACKUPS_KEPT_MAX};
+use regrow_model::spec::{BackupRetention, BackupTarget, Backups, TextOrSecret};
+
+/// Variables that only a secret may set, because every reader of the cluster sees the spec.
+const SECRET_VARIABLES: [&str; 2] = ["AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"];
+/// The start of the variables by which Regrow gives restic its repository and its password.
+const RESERVED_VARIABLES: [&str; 3] = ["RESTIC_PASSWORD", "RESTIC_REPOSITORY", "RESTIC_KEY_HINT"];
+
+pub(super) fn check(backups: &Backups, at: &At<'_>, wrong: &mut Wrongs) {
+    if backups.to.as_deref().is_some_and(|to| BackupTarget::parse(to).is_none()) {
+        let help =
+            "write `s3://BUCKET/PATH`, `sftp://USER@HOST/PATH` or an absolute path; credentials go into `environment`";
+        wrong.key(&at.get("to"), "this is not a target for backups", help);
+    }
+    for (key, interval) in [("every", backups.every), ("verify_every", backups.verify_every)] {
+        if interval.0 < BACKUP_INTERVAL_MIN {
+            wrong.value(&at.get(key), format!("{interval} is too short for `{key}`"), "the shortest is 1s");
+        }
+        field::span(&at.get(key), interval, wrong);
+    }
+    for (name, value) in &backups.environment {
+        check_variable(name, value, &at.get("environment").get(name), wrong);
+    }
+    check_retention(backups.keep, &at.get("keep"), wrong);
+}
+
+fn check_variable(name: &str, value: &TextOrSecret, at: &At<'_>, wrong: &mut Wrongs) {
+    if !super::group::is_variable(name) {
+        wrong.key(at, "this is not the name of an environment variable", super::group::VARIABLES);
+    }
+    if RESERVED_VARIABLES.iter().any(|reserved| name.starts_with(reserved)) {
+        wrong.key(at, format!("Regrow sets `{name}` itself"), "remove it; `regrow backup key` prints the password");
+    }
+    match value.secret() {
+        Some(secret) => super::job::secret(secret, at, wrong),
+        None if SECRET_VARIABLES.contains(&name) => {
+            wrong.key(at, format!("`{name}` must be a secret"), "run `regrow secret set s3`, and write `{secret: s3}`");
+        }
+        None => {}
+    }
+}
+
+fn check_retention(keep: BackupRetention, at: &At<'_>, wrong: &mut Wrongs) {
+    let BackupRetention { last, hourly, daily, monthly } = keep;
+    for (key, count, least) in [("last", last, 1), ("hourly", hourly, 0), ("daily", daily, 0), ("monthly", monthly, 0)]
+    {
+        if !(least..=DATA_BACKUPS_KEPT_MAX).contains(&count) {
+            let help = format!("write a number from {least} to {DATA_BACKUPS_KEPT_MAX}");
+            wrong.value(&at.get(key), format!("`{key}` cannot be {count}"), help);
+        }
+    }
+}
