@@ -31,7 +31,8 @@ def download(url: str, channel: Path) -> None:
 
 
 def main(channel: Path, lists: list[str]) -> None:
-    indexes: dict[str, Record] = {}
+    # Every channel has this index, also without such a package.
+    indexes: dict[str, Record] = {"noarch": {"packages": {}, "packages.conda": {}}}
     for record in (record for packages in lists for record in resolve(packages.split(","))):
         url = record.pop("url")
         del record["channel"]
@@ -41,6 +42,7 @@ def main(channel: Path, lists: list[str]) -> None:
         index = indexes.setdefault(record["subdir"], {"packages": {}, "packages.conda": {}})
         index["packages.conda" if url.endswith(".conda") else "packages"][record["fn"]] = record
     for platform, index in indexes.items():
+        (channel / platform).mkdir(exist_ok=True)
         (channel / platform / "repodata.json").write_text(json.dumps({"info": {"subdir": platform}, **index}))
 
 

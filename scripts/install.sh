@@ -42,6 +42,7 @@ for_test() {
         # Debian builds Prometheus without discovery by Consul.
         "prometheus conda prometheus"
         "redis-8 conda redis-server=8"
+        "restic conda restic=0.18"
         "sops conda go-sops"
         "valkey-9 conda valkey-server=9"
         # A certified OpenID provider.
@@ -68,6 +69,7 @@ for_long_scenarios() {
     for_test
     for_builds
     extras+=("build-npm npm_cache express@5 vite@6 next@15")
+    extras+=("restic-channel conda_mirror restic=0.18" "seaweedfs conda seaweedfs")
     packages+=(ruby-sinatra ruby-webrick)
     packages+=(bazel-bootstrap fuse3 gocryptfs icinga2-bin icinga2-ido-mysql)
 }

@@ -8,6 +8,7 @@
 mod access;
 mod agent;
 mod apps;
+mod backups;
 mod builds;
 mod chat;
 mod cluster;

@@ -3,7 +3,8 @@
 use regrow_agent::config::Settings;
 use regrow_agent::{Feature, ListeningAgent, Runtime, Setup};
 use regrow_app::cli::AppChoice;
-use regrow_client::exit::Failure;
+use regrow_backup::cli::ChosenApp;
+use regrow_client::exit::{Code, Failure};
 use regrow_client::target::Target;
 
 /// The commands of features.
@@ -23,6 +24,12 @@ pub(crate) enum Command {
         app: AppChoice,
         #[command(flatten)]
         shell: regrow_shell::cli::Shell,
+    },
+    Backup {
+        #[command(flatten)]
+        app: AppChoice,
+        #[command(flatten)]
+        backup: regrow_backup::cli::Backup,
     },
     Cluster(regrow_cluster::cli::Cluster),
     Pool(regrow_ec2::cli::Pool),
@@ -82,6 +89,16 @@ impl Command {
                     shell.limit_to(&found, app.is_binding(&found))?;
                 }
                 shell.run(target).await
+            }
+            Command::Backup { app, backup } => {
+                let found = if backup.needs_app() { app.find_if_here(target).await } else { Ok(None) };
+                let chosen = match (found, app.app) {
+                    (Ok(Some(found)), _) => ChosenApp::Deployed(Box::new(found)),
+                    (Ok(None), _) => ChosenApp::None,
+                    (Err(failure), Some(name)) if failure.code == Code::NotFound => ChosenApp::Removed(name),
+                    (Err(failure), _) => return Err(failure),
+                };
+                backup.run(target, chosen).await
             }
             Command::Pool(command) => command.run(target).await,
             Command::Ec2(command) => command.run(target).await,
@@ -161,6 +178,7 @@ pub(crate) async fn start(setup: &mut Setup) -> Result<Vec<Feature>, Failure> {
         regrow_git::start(&repositories),
         regrow_app::start(apps, repositories),
         regrow_shell::start(agent),
+        regrow_backup::start(agent),
     ]);
     Ok(features)
 }

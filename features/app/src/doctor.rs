@@ -15,8 +15,8 @@ fn earlier_editions(view: &View) -> Option<Finding> {
         |app: &App<'_>| app.state.current.is_some() && app.current().settings.edition == Edition::First;
     let names: Vec<&str> = App::all(view).filter(has_first_edition).map(|app| app.shown_name().as_str()).collect();
     let text = format!(
-        "apps of edition 1: {}; in edition 2, an app runs in a sandbox, a rollback restores all variables, and a release \
-         that responds only with errors is rolled back",
+        "apps of edition 1: {}; in edition 2, an app runs in a sandbox, its data is backed up, a rollback restores all \
+         variables, and a release that responds only with errors is rolled back",
         names.join(", ")
     );
     (!names.is_empty())

@@ -66,7 +66,16 @@ fn request(method: &str, route: &str, caller: &str) -> Request<Body> {
         _ if part.starts_with('{') => "shop",
         _ => part,
     });
-    let query = if route == "/api/events" { "?object=deploy/shop" } else { "" };
+    let query = match route {
+        "/api/events" => "?object=deploy/shop",
+        "/api/backups" => "?app=shop",
+        _ => "",
+    };
+    let body = match route {
+        "/api/backups/take" | "/api/backups/verify" => r#"{"app": "shop"}"#,
+        _ if route.starts_with("/api/backups/") => r#"{"selection": {"app": "shop"}}"#,
+        _ => "{}",
+    };
     let origin = Origin::Tcp { remote: SocketAddr::from(([10, 0, 0, 9], 4242)), tls: true, user: None };
     Request::builder()
         .method(method)
@@ -74,6 +83,6 @@ fn request(method: &str, route: &str, caller: &str) -> Request<Body> {
         .header("content-type", "application/json")
         .header("token", if caller == "stranger" { String::new() } else { secret(caller) })
         .extension(Peer { origin, certificate: None })
-        .body(Body::from("{}"))
+        .body(Body::from(body))
         .expect("a request")
 }

@@ -89,6 +89,7 @@ pub(crate) fn main() -> ExitCode {
     match words.next().as_ref().and_then(|word| word.to_str()) {
         Some("shim") => regrow_node::shim_main(words),
         Some("supervisor") => regrow_node::supervisor_main(words),
+        Some(regrow_backup::helper::COMMAND) => regrow_backup::helper::main(words),
         _ => parse_and_run(),
     }
 }

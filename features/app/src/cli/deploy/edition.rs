@@ -64,7 +64,8 @@ impl EditionFlags {
              its name in front, variables become part of each release, and --env-file no longer removes any.\n\
              Unless its spec has `sandbox: false`, all groups restart in a sandbox, databases too. There they keep only\n\
              the files named in `data`, get an empty home and /tmp, and reach no other program on localhost.\n\
-             The nodes then also build it, with a runtime of its own. A Compose app gets its override file."
+             The nodes then also build it, with a runtime of its own. A Compose app gets its override file.\n\
+             Its data is backed up every hour, which takes room on another node."
         ));
         if self.yes {
             return Ok(());

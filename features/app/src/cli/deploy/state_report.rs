@@ -6,9 +6,10 @@ use super::secrets::SecretValues;
 use crate::decide::state_warnings::{AppState, LocalState};
 use regrow_build::app::Slug;
 use regrow_client::exit::{plain, say};
+use regrow_model::app::Rules;
 use regrow_model::spec::{Group, Spec};
 
-pub(super) fn show(folder: &AppFolder<'_>, slug: &Slug<'_>, spec: &Spec, secrets: &SecretValues) {
+pub(super) fn show(folder: &AppFolder<'_>, slug: &Slug<'_>, spec: &Spec, secrets: &SecretValues, rules: Rules) {
     let volumes = |group: &Group| match (group.image_source(), &group.image) {
         (Some(source), _) => slug.images.get(&source.key()).map(|image| image.volumes.clone()).unwrap_or_default(),
         (None, Some(image)) => slug.volumes_of(image),
@@ -22,7 +23,9 @@ pub(super) fn show(folder: &AppFolder<'_>, slug: &Slug<'_>, spec: &Spec, secrets
     for [finding, remedy] in state.warnings() {
         say(format!("warning: {}\n  {}", plain(&finding), plain(&remedy)));
     }
-    if state.has_data() {
+    if state.has_data() && rules.backups {
+        say("The app has data, which is backed up every hour by default: `regrow backup ls` shows when and where.");
+    } else if state.has_data() {
         say("The app has data. Data with one copy does not survive the loss of its machine, so back it up.");
     }
 }

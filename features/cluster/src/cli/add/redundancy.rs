@@ -18,7 +18,8 @@ pub(super) const MEMBERS: usize = 3;
 /// Longer than the lease of a move that was killed.
 const WAIT_MAX: Duration = Duration::from_secs(60);
 
-const ONE_COPY: &str = "The data of your apps does not: a database or a volume has one copy, on one node. Back it up.";
+const ONE_COPY: &str = "The data of your apps does not: a database or a volume has one copy, on one node.\n\
+    `regrow backup ls` shows its backups, and `backups.to` in the cluster's spec sends them off-site.";
 
 /// Works through one of the `added` nodes. Returns the closing words for the user.
 pub(super) async fn ensure(added: &[&Candidate], destination: &Destination) -> Result<String, Failure> {

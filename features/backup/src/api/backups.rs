@@ -1,0 +1,187 @@
+//! The routes of `regrow backup`.
+//!
+//! | request | response |
+//! |---|---|
+//! | `GET /api/backups?app=NAME&group=NAME` | [`BackupListing`] |
+//! | `POST /api/backups/take`, `/verify` with a [`Selection`] | as for `/api/apply`; the listing has the result |
+//! | `POST /api/backups/restore/plan` with a [`RestoreRequest`] | [`RestorePlan`] |
+//! | `POST /api/backups/restore` with the same | as for `/api/apply`; the listing has the progress |
+//! | `POST /api/backups/download/plan` with a [`Download`] | the [`ListedBackup`] of each slot |
+//! | `POST /api/backups/download` with one that names a single backup | a tar archive |
+//! | `POST /api/backups/key` | the recovery key |
+
+use super::download;
+use crate::client::access;
+use crate::error::OrderError;
+use axum::body::{Body, Bytes};
+use axum::extract::{Query, State};
+use axum::routing::{MethodRouter, get, post};
+use axum::{Extension, Json};
+use regrow_agent::Agent;
+use regrow_agent::api::app_access::Deployer;
+use regrow_agent::api::cluster::{by, command};
+use regrow_api::AgentError;
+use regrow_api::access::{Refused, RequestContext, Target};
+use regrow_api::mount::{Api, Permission, read, usage};
+use regrow_api::wire::{Applied, Refusal};
+use regrow_control::access::{Access, Asked};
+use regrow_control::features::data_backup::restore::{self, BackupChoice, RestorePlan, RestoreRequest};
+use regrow_control::features::data_backup::{self, BackupError, BackupListing, ListedBackup, Request, Selection};
+use regrow_control::reconcile::Command;
+use regrow_model::app::Privilege;
+use regrow_model::backup::BackupStep;
+use regrow_model::{CauseId, Kind};
+use regrow_node::clock::now;
+use serde::{Deserialize, Serialize};
+
+pub(crate) const BACKUPS: &str = "/api/backups";
+
+const READ_CLUSTER: Asked<'static> = Asked::Objects(Access::Read, Kind::Cluster);
+/// A backup has all data of an app, so it needs as much as `apply`.
+const APPLY: Asked<'static> = Asked::Objects(Access::Write, Kind::Cluster);
+
+const PERMISSIONS: &[Permission] = &[
+    // As a change, it is in the audit log.
+    ("/api/backups/key", |_| Asked::Credentials(Access::Write)),
+    ("/api/backups/*", |request| match request.access() {
+        Access::Read => Asked::viewer_or(&READ_CLUSTER),
+        Access::Write => Asked::App { access: Access::Write, name: None, otherwise: &APPLY },
+    }),
+];
+
+type Changed = Result<(Extension<CauseId>, Json<Applied>), Refusal>;
+
+/// The backups to copy to the caller's machine.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Download {
+    pub(crate) selection: Selection,
+    #[serde(default)]
+    pub(crate) backup: BackupChoice,
+}
+
+pub(crate) fn api(agent: Agent) -> Api {
+    Api::new(BACKUPS, PERMISSIONS)
+        .route("/api/backups", get(list))
+        .route("/api/backups/take", run(BackupStep::Take))
+        .route("/api/backups/verify", run(BackupStep::Verify))
+        .route("/api/backups/restore/plan", post(plan_restore))
+        .route("/api/backups/restore", post(start_restore))
+        .route("/api/backups/download/plan", post(plan_download))
+        .route("/api/backups/download", post(send_download))
+        .route("/api/backups/key", post(show_key))
+        .with_state(agent)
+}
+
+async fn list(
+    State(agent): State<Agent>,
+    Extension(context): Extension<RequestContext>,
+    Query(selection): Query<Selection>,
+) -> Result<Json<BackupListing>, Refusal> {
+    may(&context, &selection, Access::Read)?;
+    Ok(Json(agent.report(move |snapshot| data_backup::listing(&snapshot.view, &selection, now())).await?))
+}
+
+fn run(step: BackupStep) -> MethodRouter<Agent> {
+    post(async move |State(agent): State<Agent>, Extension(context): Extension<RequestContext>, body: Bytes| {
+        let selection = read(body)?;
+        may(&context, &selection, Access::Write)?;
+        change(&agent, &context, Request::Run(step, selection)).await
+    })
+}
+
+async fn plan_restore(
+    State(agent): State<Agent>,
+    Extension(context): Extension<RequestContext>,
+    body: Bytes,
+) -> Result<Json<RestorePlan>, Refusal> {
+    let request: RestoreRequest = read(body)?;
+    may_use_data(&agent, &context, &request.selection).await?;
+    Ok(Json(agent.report(move |snapshot| restore::plan(&snapshot.view, &request)).await?.map_err(refused)?))
+}
+
+async fn start_restore(
+    State(agent): State<Agent>,
+    Extension(context): Extension<RequestContext>,
+    body: Bytes,
+) -> Changed {
+    let request: RestoreRequest = read(body)?;
+    may_use_data(&agent, &context, &request.selection).await?;
+    change(&agent, &context, Request::Restore(request)).await
+}
+
+async fn plan_download(
+    State(agent): State<Agent>,
+    Extension(context): Extension<RequestContext>,
+    body: Bytes,
+) -> Result<Json<Vec<ListedBackup>>, Refusal> {
+    Ok(Json(downloads(&agent, &context, read(body)?).await?))
+}
+
+async fn send_download(
+    State(agent): State<Agent>,
+    Extension(context): Extension<RequestContext>,
+    body: Bytes,
+) -> Result<Body, Refusal> {
+    let [listed] = &downloads(&agent, &context, read(body)?).await?[..] else {
+        return Err(usage("several backups fit; name the whole id of one".to_owned()));
+    };
+    Ok(download::archive(&agent, &listed.repository, &listed.backup.id).await.map_err(unavailable)?)
+}
+
+async fn show_key(State(agent): State<Agent>) -> Result<Json<String>, Refusal> {
+    let key = access::recovery_key(&agent).await.map_err(unavailable)?;
+    access::record(&agent, Request::KeyShown).await.map_err(unavailable)?;
+    Ok(Json(key.expose().to_owned()))
+}
+
+async fn downloads(agent: &Agent, context: &RequestContext, wanted: Download) -> Result<Vec<ListedBackup>, Refusal> {
+    let deployer = may_use_data(agent, context, &wanted.selection).await?;
+    let found = agent.report(move |snapshot| restore::downloads(&snapshot.view, &wanted.selection, &wanted.backup));
+    let found = found.await?.map_err(refused)?;
+    // An earlier release of an administrator can have had such data.
+    let mut contents = found.iter().flat_map(|listed| listed.backup.contents.values());
+    let has_node_files = contents.any(|content| content.path.starts_with("node/"));
+    let privileges = deployer.as_ref().and_then(Deployer::privileges);
+    if has_node_files && privileges.is_some_and(|privileges| !privileges.contains(&Privilege::HostFiles)) {
+        return Err(
+            Refused::Denied("this backup has files of the node, which needs `--allow host-files`".into()).into()
+        );
+    }
+    Ok(found)
+}
+
+async fn change(agent: &Agent, context: &RequestContext, request: Request) -> Changed {
+    command(agent, by(context, Command::Backup(Box::new(request)))).await
+}
+
+/// The table of permissions has admitted the callers of any app.
+fn may(context: &RequestContext, selection: &Selection, access: Access) -> Result<(), Refusal> {
+    let otherwise = if access == Access::Read { &READ_CLUSTER } else { &APPLY };
+    let asked = match &selection.app {
+        Some(app) => Asked::App { access, name: Some(app.as_str()), otherwise },
+        None => *otherwise,
+    };
+    let target =
+        || Target::Named(selection.app.as_ref().map_or("backups".to_owned(), |app| format!("backups of {app}")));
+    Ok(context.may(&asked, "use", target).map(drop)?)
+}
+
+/// The data of an app is for those who could deploy it as it runs now.
+async fn may_use_data(
+    agent: &Agent,
+    context: &RequestContext,
+    selection: &Selection,
+) -> Result<Option<Deployer>, Refusal> {
+    may(context, selection, Access::Write)?;
+    let Some(app) = &selection.app else { return Ok(None) };
+    Ok(Some(Deployer::of(agent, context, app).await?))
+}
+
+fn refused(error: BackupError) -> AgentError {
+    regrow_agent::agent::order(&error.into())
+}
+
+fn unavailable(error: OrderError) -> AgentError {
+    AgentError::Unavailable(error.to_string())
+}

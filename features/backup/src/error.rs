@@ -1,0 +1,65 @@
+//! The failures of an order. They go from the helper to its agent, and on to the leader, as JSON.
+
+use regrow_api::AgentError;
+use regrow_model::Name;
+use regrow_sys::error::reason;
+use serde::{Deserialize, Serialize};
+use std::io;
+use std::path::Path;
+
+/// Why an order has failed. No backup that existed before is lost by it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum OrderError {
+    #[error("the repository is gone; mount its disk if that is missing. New backups go to a new repository")]
+    RepositoryMissing,
+    #[error(
+        "the backup is damaged, so check the disk or the service that has it; new backups go to a new repository: {0}"
+    )]
+    Damaged(String),
+    #[error(
+        "the repository has another key, so it belongs to another cluster; give this one its own path in `backups.to`"
+    )]
+    WrongKey,
+    #[error("the repository is locked by another restic; a lock that is no longer renewed is removed after 30 min")]
+    Locked,
+    #[error("there is no room {0}; make room, keep fewer backups, or set `backups.to`")]
+    Full(String),
+    #[error("the repository is unreachable or refuses access; check it, and the settings in `backups`: {0}")]
+    Unreachable(String),
+    #[error(
+        "ssh cannot log in at the target; try it as root on the node, where it must need neither a password nor a confirmation"
+    )]
+    NoSftpSession,
+    #[error("the folder {0} does not exist; mount its disk, and create it")]
+    TargetMissing(String),
+    #[error("{0} is missing; mount its disk, or restore it")]
+    DataMissing(String),
+    #[error("{0} is the top of a disk, and cannot be set aside; restore with `--to FOLDER`, and copy the files")]
+    MountPoint(String),
+    #[error("the unpacked backup beside {0} is gone; run `regrow backup restore` again")]
+    NotFetched(String),
+    #[error("the agent does not run as root, which backups need; or set `backup: false`")]
+    NotRoot,
+    #[error("there is no restic; install version 0.18 or later on the node, or let it reach conda-forge: {0}")]
+    NoRestic(String),
+    #[error("restic has failed: {0}")]
+    Restic(String),
+    #[error("cannot {action}: {why}")]
+    System { action: String, why: String },
+    #[error("the node {node} has not carried out the order: {why}")]
+    Node { node: Name, why: String },
+    #[error("{0}")]
+    Agent(String),
+}
+
+impl From<AgentError> for OrderError {
+    fn from(error: AgentError) -> OrderError {
+        OrderError::Agent(error.to_string())
+    }
+}
+
+/// For `map_err`: `cannot VERB PATH: REASON`.
+pub(crate) fn cannot(verb: &str, path: impl AsRef<Path>) -> impl FnOnce(io::Error) -> OrderError {
+    move |error| OrderError::System { action: format!("{verb} {}", path.as_ref().display()), why: reason(&error) }
+}

@@ -1,0 +1,44 @@
+//! Unpacks a backup beside the data that it is to replace.
+
+use crate::client::local::DataPaths;
+use crate::client::restic::{Restic, literal_pattern};
+use crate::client::room::Reserve;
+use crate::client::staging::Staging;
+use crate::error::{OrderError, cannot};
+use crate::order::{Contents, Outcome};
+use regrow_node::data::MARKER_ATTRIBUTE;
+use regrow_node::sandbox::DataTree;
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+
+/// See [`crate::order::Operation::Fetch`].
+pub(super) fn fetch(
+    restic: &mut Restic,
+    tree: &DataTree,
+    backup: &str,
+    contents: &Contents,
+    paths: &DataPaths,
+    suffix: &str,
+) -> Result<Outcome, OrderError> {
+    restic.use_reserve();
+    for (number, (location, content)) in contents.iter().enumerate() {
+        let staging = Staging::beside(&paths[location], content);
+        let files = staging.create()?;
+        Reserve::Working.check(staging.parent(), content.bytes)?;
+        restic.watch(staging.parent(), Reserve::Working);
+        // The mount stays the same folder, whatever an app renames above it.
+        let target = tree.add(&files, number.to_string()).map_err(cannot("mount", &files))?;
+        if !target.metadata().is_ok_and(|folder| folder.uid() == 0 && folder.mode() & 0o077 == 0) {
+            return Err(OrderError::NotFetched(location.clone()));
+        }
+        let folder_in_backup = Path::new(&content.path).parent().unwrap_or(Path::new(""));
+        let mut command = restic.command(["restore", "--no-lock", "--quiet", "--sparse"]);
+        command.arg(format!("{backup}:/{}", folder_in_backup.display()));
+        command.args(staging.names_in_backup().map(|name| format!("--include=/{}", literal_pattern(&name))));
+        // With its old marker, the data would be refused as an outdated copy.
+        command.args(["--exclude-xattr", MARKER_ATTRIBUTE, "--target"]).arg(&target);
+        restic.run(&mut command)?;
+        staging.mark_fetched(suffix)?;
+    }
+    Ok(Outcome::Done)
+}

@@ -1,0 +1,86 @@
+//! Creates, verifies and prunes a repository.
+
+use super::scan;
+use super::sqlite::{self, SqliteError};
+use crate::client::restic::Restic;
+use crate::client::room::Reserve;
+use crate::error::{OrderError, cannot};
+use crate::order::Outcome;
+use regrow_node::sandbox::DataTree;
+use std::fs;
+use std::path::Path;
+
+#[derive(serde::Deserialize)]
+struct ListedSnapshot {
+    id: String,
+}
+
+/// See [`crate::order::Operation::Prepare`].
+pub(super) fn prepare(
+    restic: &Restic,
+    scratch: &Path,
+    must_exist: bool,
+    worker_password: Option<&str>,
+) -> Result<Outcome, OrderError> {
+    let open = || restic.command(["cat", "config", "--no-lock"]);
+    match restic.run(&mut open()) {
+        Err(OrderError::RepositoryMissing) if !must_exist => restic.run(&mut restic.command(["init"]))?,
+        opened => opened?,
+    };
+    let Some(password) = worker_password else { return Ok(Outcome::Done) };
+    match restic.run(open().env("RESTIC_PASSWORD", password)) {
+        Err(OrderError::WrongKey) => {
+            let file = scratch.join("worker-password");
+            regrow_sys::file::replace(&file, password.as_bytes(), 0o600).map_err(cannot("write", &file))?;
+            restic.run(restic.command(["key", "add", "--user=worker", "--new-password-file"]).arg(file))?
+        }
+        opened => opened?,
+    };
+    Ok(Outcome::Done)
+}
+
+/// It reads nothing from restic's cache, and writes nothing to the repository.
+pub(super) fn verify(
+    restic: &Restic,
+    tree: &DataTree,
+    scratch: &Path,
+    backup: &str,
+    bytes: u64,
+) -> Result<Outcome, OrderError> {
+    if Reserve::Storage.check(scratch, bytes).is_err() {
+        // Without room for the files, all their content is still read, decrypted and compared with its hashes.
+        restic.run_without_output(&mut restic.command(["dump", "--no-lock", "--no-cache", backup, "/"]))?;
+        return Ok(Outcome::Done);
+    }
+    let on_disk = scratch.join("restored");
+    let restored = fs::create_dir(&on_disk).and_then(|()| tree.add(&on_disk, "restored"));
+    let restored = restored.map_err(cannot("prepare", &on_disk))?;
+    let mut command = restic.command(["restore", "--no-lock", "--no-cache", "--quiet", "--verify", backup]);
+    // The scratch folder's file system may have no extended attributes.
+    restic.run(command.args(["--exclude-xattr=*", "--target"]).arg(&restored))?;
+    for (database, metadata) in scan::inventory(&restored).map_err(cannot("read", &on_disk))?.databases {
+        if let Err(SqliteError::Corrupt(why)) = sqlite::check(tree, &database, &metadata) {
+            let path = database.strip_prefix(&restored).unwrap_or(&database);
+            return Ok(Outcome::CorruptDatabase(format!("{}: {}", path.display(), why.replace('\n', " "))));
+        }
+    }
+    Ok(Outcome::Done)
+}
+
+pub(super) fn prune(restic: &mut Restic, expired: &[String]) -> Result<Outcome, OrderError> {
+    restic.use_reserve();
+    // An interrupted run may have forgotten some already.
+    let listed = restic.run(&mut restic.command(["snapshots", "--json", "--no-lock"]))?.last_line;
+    let listed: Vec<ListedSnapshot> =
+        serde_json::from_str(&listed).map_err(|error| OrderError::Restic(format!("its list of snapshots: {error}")))?;
+    let present = Vec::from_iter(listed.into_iter().map(|snapshot| snapshot.id).filter(|id| expired.contains(id)));
+    if !present.is_empty() {
+        restic.run(restic.command(["forget", "--quiet"]).args(present))?;
+    }
+    match restic.run(&mut restic.command(["prune", "--quiet"])) {
+        // This deletes only whole files, and so needs almost no room.
+        Err(OrderError::Full(_)) => restic.run(&mut restic.command(["prune", "--quiet", "--max-repack-size=0"]))?,
+        pruned => pruned?,
+    };
+    Ok(Outcome::Done)
+}

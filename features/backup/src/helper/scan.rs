@@ -1,0 +1,96 @@
+//! Counts the files of some data, and finds its SQLite databases. The paths must be in a `DataTree`, which follows no link.
+
+use crate::client::staging::with_journals;
+use regrow_sys::file::if_exists;
+use rustix::fs::{Mode, OFlags};
+use std::collections::BTreeSet;
+use std::fs::{self, File, Metadata};
+use std::io::{self, Read};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+/// Source: sqlite.org/fileformat.html, 1.2 and 1.3.
+const SQLITE_HEADER: &[u8; 16] = b"SQLite format 3\0";
+const SQLITE_PAGE_BYTES_MIN: u64 = 512;
+
+/// Seconds and nanoseconds, as the kernel writes them on files.
+pub(super) type FileTime = (i64, i64);
+
+#[derive(Default)]
+pub(super) struct Inventory {
+    /// Without the journals of its databases, which come and go.
+    pub(super) files: u64,
+    pub(super) bytes: u64,
+    pub(super) databases: Vec<(PathBuf, Metadata)>,
+}
+
+pub(super) fn inventory(top: &Path) -> io::Result<Inventory> {
+    let mut inventory = Inventory::default();
+    for_each_file(top, |path, metadata| {
+        if is_journal(&path) {
+            return;
+        }
+        inventory.files += 1;
+        inventory.bytes += metadata.len();
+        if is_database(&path, &metadata) {
+            inventory.databases.push((path, metadata));
+        }
+    })?;
+    Ok(inventory)
+}
+
+/// Whether a file has changed at this time or later. The `copied` databases and their journals do not count.
+pub(super) fn has_changed(top: &Path, since: FileTime, copied: &[String]) -> io::Result<bool> {
+    let ignored = BTreeSet::from_iter(copied.iter().flat_map(|path| with_journals(path)).map(PathBuf::from));
+    let mut has_changed = false;
+    for_each_file(top, |path, metadata| {
+        has_changed |= (metadata.ctime(), metadata.ctime_nsec()) >= since && !ignored.contains(&path);
+    })?;
+    Ok(has_changed)
+}
+
+/// The present time by the clock of the files, which lags behind the exact one.
+pub(super) fn file_time_now() -> FileTime {
+    let now = rustix::time::clock_gettime(rustix::time::ClockId::RealtimeCoarse);
+    (now.tv_sec, now.tv_nsec)
+}
+
+/// Files and folders that are removed meanwhile are left out.
+fn for_each_file(top: &Path, mut visit: impl FnMut(PathBuf, Metadata)) -> io::Result<()> {
+    let metadata = top.symlink_metadata()?;
+    if metadata.is_file() {
+        visit(top.to_owned(), metadata);
+        return Ok(());
+    }
+    let mut folders = Vec::from_iter(metadata.is_dir().then(|| top.to_owned()));
+    while let Some(folder) = folders.pop() {
+        for entry in if_exists(fs::read_dir(&folder))?.into_iter().flatten() {
+            let Some(entry) = if_exists(entry)? else { break };
+            match if_exists(entry.metadata())? {
+                Some(metadata) if metadata.is_dir() => folders.push(entry.path()),
+                Some(metadata) if metadata.is_file() => visit(entry.path(), metadata),
+                Some(_) | None => {}
+            }
+        }
+    }
+    Ok(())
+}
+
+fn is_journal(path: &Path) -> bool {
+    let has_database = |suffix| path.to_str().and_then(|path| path.strip_suffix(suffix)).is_some_and(has_header);
+    regrow_model::data::JOURNAL_SUFFIXES.into_iter().any(has_database)
+}
+
+/// The size comes first, so that few other files are opened.
+fn is_database(path: &Path, metadata: &Metadata) -> bool {
+    metadata.len() > 0 && metadata.len().is_multiple_of(SQLITE_PAGE_BYTES_MIN) && path.to_str().is_some_and(has_header)
+}
+
+fn has_header(path: &str) -> bool {
+    // It may have become a pipe meanwhile.
+    let Ok(file) = rustix::fs::open(path, OFlags::RDONLY | OFlags::NONBLOCK | OFlags::CLOEXEC, Mode::empty()) else {
+        return false;
+    };
+    let mut header = [0; SQLITE_HEADER.len()];
+    File::from(file).read_exact(&mut header).is_ok() && header == *SQLITE_HEADER
+}

@@ -1,0 +1,116 @@
+//! The leader's loop: it starts the steps and the restores that are due, and keeps them apart.
+
+use super::{restore, step};
+use regrow_agent::task::TaskSet;
+use regrow_agent::{Agent, Ticker};
+use regrow_api::AgentError;
+use regrow_control::features::data_backup::schedule::{self, Schedule};
+use regrow_model::backup::Restore;
+use regrow_model::view::TableVersion;
+use regrow_model::{CauseId, InstanceId, Name, View};
+use regrow_node::clock::now;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tokio::task::AbortHandle;
+
+/// Least time between two looks at the view.
+pub(crate) const GAP: Duration = Duration::from_millis(100);
+/// The longest time between two plans. Changes of the nodes and of the groups are noticed only then.
+const PERIOD: Duration = Duration::from_secs(10);
+/// The steps that run at a time, in the cluster and on one node. The second one there lets small data pass large data.
+const STEPS_MAX: usize = 16;
+const STEPS_ON_NODE_MAX: usize = 2;
+
+/// The work in progress. All of it ends when this is dropped.
+#[derive(Default)]
+struct Running {
+    tasks: TaskSet,
+    /// At most one for each slot, with the node that runs restic.
+    steps: BTreeMap<InstanceId, (Name, AbortHandle)>,
+    restores: BTreeMap<Name, (CauseId, AbortHandle)>,
+}
+
+/// The tables whose changes cannot wait for the period.
+type Inputs = [TableVersion; 4];
+
+pub(crate) async fn run(agent: Agent, mut ticker: Ticker) {
+    ticker.ignore_instances(true);
+    let mut running = Running::default();
+    while let Ok((inputs, wait)) = running.start_due(&agent).await {
+        tokio::select! {
+            Some(ended) = running.tasks.join_next() => {
+                if let Err(Ok(panic)) = ended.map_err(tokio::task::JoinError::try_into_panic) {
+                    std::panic::resume_unwind(panic);
+                }
+            }
+            _ = tokio::time::timeout(wait, until_changed(&agent, &mut ticker, inputs)) => {}
+        }
+    }
+}
+
+impl Running {
+    /// Returns the inputs of its plan, and the time until the next one.
+    async fn start_due(&mut self, agent: &Agent) -> Result<(Inputs, Duration), AgentError> {
+        // Before the plan, which then has the results of all that have ended.
+        self.steps.retain(|_, (_, task)| !task.is_finished());
+        self.restores.retain(|_, (_, task)| !task.is_finished());
+        let look = |view: &View| (inputs(view), view.data.is_empty() && view.restores.is_empty());
+        let (inputs, is_idle) = agent.inspect(move |reconciler| look(reconciler.view())).await?;
+        if is_idle {
+            return Ok((inputs, PERIOD));
+        }
+        let planned = agent.report(|snapshot| (schedule::plan(&snapshot.view, now()), active_restores(&snapshot.view)));
+        let (schedule, restores) = planned.await?;
+        let wait = schedule.recheck_at.map_or(PERIOD, |at| at.since(now()).min(PERIOD));
+        self.start_restores(agent, restores);
+        self.start_steps(agent, schedule).await;
+        Ok((inputs, wait))
+    }
+
+    fn start_restores(&mut self, agent: &Agent, restores: Vec<(Name, Restore)>) {
+        for (name, wanted) in restores {
+            if self.restores.get(&name).is_some_and(|(cause, _)| *cause == wanted.cause) {
+                continue;
+            }
+            // A backup must not see half of a restore, and a prune must not delete its backup.
+            let steps = wanted.instances.keys().filter_map(|id| self.steps.get(id)).map(|(_, task)| task);
+            steps.chain(self.restores.get(&name).map(|(_, task)| task)).for_each(AbortHandle::abort);
+            let task = self.tasks.spawn(restore::drive(agent.clone(), name.clone(), wanted.cause.clone()));
+            self.restores.insert(name, (wanted.cause, task));
+        }
+    }
+
+    async fn start_steps(&mut self, agent: &Agent, schedule: Schedule) {
+        for due in schedule.due {
+            let on_node = self.steps.values().filter(|(node, _)| node == due.node()).count();
+            if self.steps.contains_key(&due.slot.id) || self.steps.len() >= STEPS_MAX || on_node >= STEPS_ON_NODE_MAX {
+                continue;
+            }
+            let id = due.slot.id.clone();
+            let node = due.node().clone();
+            self.steps.insert(id, (node, self.tasks.spawn(step::run(agent.clone(), due))));
+        }
+        for (slot, reason) in schedule.overdue {
+            step::report_overdue(agent, slot, reason).await;
+        }
+    }
+}
+
+async fn until_changed(agent: &Agent, ticker: &mut Ticker, known: Inputs) {
+    loop {
+        ticker.tick_within(PERIOD).await;
+        if agent.inspect(|reconciler| inputs(reconciler.view())).await != Ok(known) {
+            return;
+        }
+    }
+}
+
+fn inputs(view: &View) -> Inputs {
+    let versions = &view.versions;
+    [versions.data_backups, versions.restores, versions.data, versions.cluster]
+}
+
+fn active_restores(view: &View) -> Vec<(Name, Restore)> {
+    let active = view.restores.iter().filter(|(_, restore)| restore.is_active());
+    active.map(|(name, restore)| (name.clone(), Restore::clone(restore))).collect()
+}

@@ -1,0 +1,84 @@
+//! Leads one restore through its phases.
+
+use super::step::{self, RECORD_RETRY};
+use crate::client::{access, dispatch};
+use crate::error::OrderError;
+use crate::order::{Operation, Order};
+use futures_util::future::try_join_all;
+use regrow_agent::Agent;
+use regrow_control::features::data_backup::Request;
+use regrow_control::features::data_backup::restore::{RestoreProgress, RestoreWork, next_work};
+use regrow_model::backup::{BackupPlace, Restore, RestorePart};
+use regrow_model::{CauseId, Name, View};
+use std::time::Duration;
+
+/// Time between two looks at the instances that are stopping.
+const POLL: Duration = Duration::from_millis(50);
+
+/// Ends when the restore with this cause has ended, or was replaced by another.
+pub(super) async fn drive(agent: Agent, name: Name, cause: CauseId) {
+    while let Some((restore, work)) = current(&agent, &name, &cause).await {
+        if !restore.is_active() {
+            return discard(&agent, &restore).await;
+        }
+        let progress = match work {
+            None => {
+                tokio::time::sleep(POLL).await;
+                continue;
+            }
+            Some(RestoreWork::Record(progress)) => Ok(progress),
+            Some(RestoreWork::Fetch) => {
+                let parts = restore.parts.iter().map(|part| fetch(&agent, &restore, part));
+                try_join_all(parts).await.map(|_| RestoreProgress::Fetched)
+            }
+            Some(RestoreWork::Replace) => replace(&agent, &restore).await.map(|()| RestoreProgress::Replaced),
+        };
+        let has_failed = progress.is_err();
+        let progress = progress.unwrap_or_else(|error| RestoreProgress::Failed(error.to_string()));
+        tracing::debug!("restore of {name}: {progress:?}");
+        let recorded = access::record(&agent, Request::Advance(name.clone(), cause.clone(), progress)).await;
+        if recorded.is_err() || has_failed && restore.holds_instances() {
+            tokio::time::sleep(RECORD_RETRY).await;
+        }
+    }
+}
+
+async fn current(agent: &Agent, name: &Name, cause: &CauseId) -> Option<(Restore, Option<RestoreWork>)> {
+    let name = name.clone();
+    let cause = cause.clone();
+    let read = move |view: &View| {
+        let restore = view.restores.get(&name).filter(|restore| restore.cause == cause)?;
+        Some((Restore::clone(restore), next_work(view, restore)))
+    };
+    agent.inspect(move |reconciler| read(reconciler.view())).await.ok()?
+}
+
+async fn fetch(agent: &Agent, restore: &Restore, part: &RestorePart) -> Result<(), OrderError> {
+    if let BackupPlace::Node(holder) = &part.repository.place {
+        step::prepare(agent, holder, &part.node, &part.repository, true).await?;
+    }
+    let operation = Operation::Fetch {
+        backup: part.backup.clone(),
+        contents: part.contents.clone(),
+        suffix: restore.replaced_suffix(),
+    };
+    dispatch::operate(agent, &part.node, &part.repository, operation).await.map(drop)
+}
+
+async fn replace(agent: &Agent, restore: &Restore) -> Result<(), OrderError> {
+    for part in &restore.parts {
+        let order = Order::Replace { contents: part.contents.clone(), suffix: restore.replaced_suffix() };
+        dispatch::send(agent, &part.node, order).await?;
+    }
+    Ok(())
+}
+
+/// If this fails, the next restore of the same data removes the folders.
+async fn discard(agent: &Agent, restore: &Restore) {
+    for part in &restore.parts {
+        if let Err(error) = dispatch::send(agent, &part.node, Order::Discard { contents: part.contents.clone() }).await
+        {
+            tracing::warn!("{}: cannot remove the temporary files of its restore: {error}", part.instance);
+        }
+    }
+}

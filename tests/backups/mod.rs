@@ -1,0 +1,54 @@
+//! Backups and restores of data, with the real restic. Each script says at its top what it shows.
+
+use crate::support::needs::{DOCKER, SCRIPT};
+use crate::support::script::run;
+use regrow_testing::Need::{self, All, Installed, Program};
+use regrow_testing::{installed, needs};
+
+const SHOP: Need = All(&[SCRIPT, Installed("restic"), Program("haproxy"), Program("iptables"), Program("sqlite3")]);
+
+#[test]
+fn data_returns_to_a_backup() {
+    needs!(SHOP);
+    run("backups/everyday.sh", 1, &["restic"], &[]);
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn one_command_brings_back_the_app_of_a_lost_node() {
+        needs!(SHOP, Installed("restic-channel"));
+        run("backups/lost_node.sh", 3, &[], &[("CHANNEL", installed("restic-channel").as_os_str())]);
+    }
+
+    #[test]
+    fn failures_are_reported_and_the_last_good_backup_survives() {
+        needs!(SHOP);
+        run("backups/failures.sh", 1, &["restic"], &[]);
+    }
+
+    #[test]
+    fn a_killed_agent_continues_a_backup_and_a_restore() {
+        needs!(SHOP);
+        run("backups/kills.sh", 1, &["restic"], &[]);
+    }
+
+    #[test]
+    fn backups_go_to_s3_and_to_sftp() {
+        needs!(SHOP, Installed("seaweedfs"), "sshd", "ssh");
+        run("backups/offsite.sh", 2, &["restic", "seaweedfs"], &[]);
+    }
+
+    #[test]
+    fn workers_and_tokens_reach_only_their_own_backups() {
+        needs!(SHOP);
+        run("backups/access.sh", 3, &["restic"], &[]);
+    }
+
+    #[test]
+    fn a_volume_returns_to_a_backup() {
+        needs!(SHOP, DOCKER);
+        run("backups/volumes.sh", 1, &["restic"], &[]);
+    }
+}
