@@ -117,6 +117,15 @@ groups:
           summary: "The agent at {{ $labels.instance }} has missed two backups of the store. Type: regrow store status"
           description: "`regrow store status` has the reason, and the newest backup of each node."
 
+      - alert: RegrowDataBackupFailing
+        expr: regrow_data_backup_failing == 1
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The backups of {{ $labels.slot }} are late, fail or are damaged. Type: regrow backup ls"
+          description: "`regrow backup ls` has the reason, and the age of the last backup."
+
       - alert: RegrowStoreNearlyFull
         expr: >-
           sum without (instance) (regrow_store_used_bytes)
