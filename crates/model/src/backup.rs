@@ -96,6 +96,18 @@ pub struct DataBackup {
     pub verification: Option<Verification>,
 }
 
+/// A backup with its place.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ListedBackup {
+    /// The slot that it was made for.
+    pub instance: InstanceId,
+    /// Its repository.
+    pub repository: RepositoryAddress,
+    /// The backup.
+    #[serde(flatten)]
+    pub backup: DataBackup,
+}
+
 /// One folder, file or volume in a backup.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BackupContent {

@@ -4,6 +4,14 @@ use regrow_control::features::data_backup::DataSource;
 use regrow_model::backup::BackupContent;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+/// The routes between agents: for orders, and for restic.
+pub(crate) const ORDERS: &str = "/api/backup-orders";
+pub(crate) const REPOSITORIES: &str = "/api/backup-repositories";
+
+/// The real path of each location.
+pub(crate) type DataPaths = BTreeMap<String, PathBuf>;
 
 /// The folders, files and volumes of a backup, by location.
 pub(crate) type Contents = BTreeMap<String, BackupContent>;

@@ -1,6 +1,7 @@
 //! `POST /api/backup-orders/{node}` with an order. The response has a space every few seconds, and then the result as JSON.
 
 use crate::client::local;
+use crate::order::ORDERS;
 use axum::body::{Body, Bytes};
 use axum::extract::{Path, State};
 use axum::routing::post;
@@ -11,8 +12,6 @@ use regrow_api::wire::Refusal;
 use regrow_control::access::Asked;
 use std::convert::Infallible;
 use std::time::Duration;
-
-pub(crate) const ORDERS: &str = "/api/backup-orders";
 
 /// An order names any path of the node.
 const PERMISSIONS: &[Permission] = &[("/api/backup-orders/*", |_| Asked::Maintenance("give orders for backups"))];

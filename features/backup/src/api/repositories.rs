@@ -4,6 +4,7 @@
 
 use super::repository_files::{FileKind, RepositoryFile, RepositoryFiles, ServeError};
 use crate::client::folder::BackupFolder;
+use crate::order::REPOSITORIES;
 use axum::body::Body;
 use axum::extract::{Path, Request, State};
 use axum::http::{HeaderMap, Method, StatusCode, header};
@@ -17,8 +18,6 @@ use regrow_control::access::{Asked, Identity};
 use regrow_control::features::data_backup::may_use_repository;
 use regrow_model::{InstanceId, Name};
 use std::ops::RangeInclusive;
-
-pub(crate) const REPOSITORIES: &str = "/api/backup-repositories";
 
 const PERMISSIONS: &[Permission] = &[("/api/backup-repositories/*", |_| Asked::Uplink)];
 const VERSION_2: &str = "application/vnd.x.restic.rest.v2";

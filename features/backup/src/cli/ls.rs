@@ -4,8 +4,8 @@ use super::wait;
 use regrow_client::connection::Client;
 use regrow_client::exit::{Failure, plain, print, print_json, say};
 use regrow_client::format::columns;
-use regrow_control::features::data_backup::{BackupListing, ListedBackup, Selection};
-use regrow_model::backup::{Integrity, RestorePhase, short_id};
+use regrow_control::features::data_backup::{BackupListing, Selection};
+use regrow_model::backup::{Integrity, ListedBackup, RestorePhase, short_id};
 use regrow_text::size;
 
 pub(super) async fn run(client: &Client, selection: &Selection, json: bool) -> Result<(), Failure> {

@@ -1,9 +1,8 @@
 //! Has an order carried out, on this node or by the agent of another.
 
 use super::{access, local};
-use crate::api::orders::ORDERS;
 use crate::error::OrderError;
-use crate::order::{Operation, Order, Outcome};
+use crate::order::{ORDERS, Operation, Order, Outcome};
 use futures_util::StreamExt;
 use regrow_agent::{Agent, other_agents};
 use regrow_model::Name;

@@ -5,12 +5,10 @@ use super::restic::Restic;
 use super::staging::Staging;
 use crate::error::{OrderError, cannot};
 use crate::helper::{self, HelperInput};
-use crate::order::{Operation, Order, Outcome};
+use crate::order::{DataPaths, Operation, Order, Outcome};
 use regrow_agent::{Agent, OWN_PROGRAM};
 use regrow_model::observed::WorldError;
 use regrow_node::{blocking, program};
-use std::collections::BTreeMap;
-use std::path::PathBuf;
 use std::time::Duration;
 use tokio::sync::Mutex;
 
@@ -19,9 +17,6 @@ const OPERATION_TIME_MAX: Duration = Duration::from_secs(24 * 3_600);
 
 /// A rename goes on when its order is cancelled, and must end before the order is repeated.
 static RENAMING: Mutex<()> = Mutex::const_new(());
-
-/// The real path of each location.
-pub(crate) type DataPaths = BTreeMap<String, PathBuf>;
 
 pub(crate) async fn carry_out(agent: &Agent, order: Order) -> Result<Outcome, OrderError> {
     if !rustix::process::geteuid().is_root() {

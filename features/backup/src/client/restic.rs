@@ -3,9 +3,8 @@
 use super::folder::{BackupFolder, Scratch};
 use super::install::{self, PROXY_VARIABLES};
 use super::room::Reserve;
-use crate::api::repositories::REPOSITORIES;
 use crate::error::{OrderError, cannot};
-use crate::order::{RepositoryAccess, RepositoryServer};
+use crate::order::{REPOSITORIES, RepositoryAccess, RepositoryServer};
 use regrow_agent::Agent;
 use regrow_client::credentials::Access;
 use regrow_model::spec::BackupTarget;

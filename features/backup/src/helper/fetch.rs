@@ -1,11 +1,10 @@
 //! Unpacks a backup beside the data that it is to replace.
 
-use crate::client::local::DataPaths;
 use crate::client::restic::{Restic, literal_pattern};
 use crate::client::room::Reserve;
 use crate::client::staging::Staging;
 use crate::error::{OrderError, cannot};
-use crate::order::{Contents, Outcome};
+use crate::order::{Contents, DataPaths, Outcome};
 use regrow_node::data::MARKER_ATTRIBUTE;
 use regrow_node::sandbox::DataTree;
 use std::os::unix::fs::MetadataExt;

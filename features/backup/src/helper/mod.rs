@@ -8,10 +8,9 @@ mod scan;
 mod sqlite;
 mod take;
 
-use crate::client::local::DataPaths;
 use crate::client::restic::Restic;
 use crate::error::{OrderError, cannot};
-use crate::order::{Operation, Outcome};
+use crate::order::{DataPaths, Operation, Outcome};
 use regrow_model::Name;
 use regrow_node::sandbox::DataTree;
 use rustix::event::{PollFd, PollFlags, poll};

@@ -1,12 +1,11 @@
 //! Makes one backup. restic reads a tree of mounts, in which each SQLite database is hidden behind a consistent copy.
 
 use super::{scan, sqlite};
-use crate::client::local::DataPaths;
 use crate::client::restic::{Restic, literal_pattern};
 use crate::client::room::Reserve;
 use crate::client::staging::with_journals;
 use crate::error::{OrderError, cannot};
-use crate::order::{Contents, Outcome};
+use crate::order::{Contents, DataPaths, Outcome};
 use regrow_control::features::data_backup::DataSource;
 use regrow_model::Name;
 use regrow_model::backup::BackupContent;

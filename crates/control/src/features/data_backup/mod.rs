@@ -9,6 +9,7 @@
 //! **Caveats.** A snapshot whose result was never recorded is neither listed nor deleted. Design: `docs/design/0078-backups.md`.
 
 mod catalog;
+mod error;
 mod repository;
 mod request;
 pub mod restore;
@@ -20,9 +21,10 @@ mod status;
 mod tests;
 
 pub use catalog::{StepReport, StepResult};
+pub use error::BackupError;
 pub use repository::may_use_repository;
-pub use request::{BackupError, Request};
+pub use request::Request;
 pub(crate) use restore::is_being_restored;
 pub use slot::{DataSlot, DataSource, Selection, settings};
-pub use status::{BackupListing, DataBackupStatus, ListedBackup, is_failing, listing};
+pub use status::{BackupListing, DataBackupStatus, is_failing, listing};
 pub(crate) use status::{explained, restore_hint, statuses};

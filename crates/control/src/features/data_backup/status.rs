@@ -4,7 +4,7 @@ use super::slot::{self, DataSlot, Selection};
 use super::{catalog, restore};
 use crate::features::{data, span};
 use regrow_model::app::App;
-use regrow_model::backup::{BackupPlace, BackupStep, DataBackup, Integrity, RepositoryAddress, Restore};
+use regrow_model::backup::{BackupPlace, BackupStep, DataBackup, Integrity, ListedBackup, Restore};
 use regrow_model::{InstanceId, Name, Revision, Time, View};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -44,18 +44,6 @@ pub struct BackupListing {
     pub backups: Vec<ListedBackup>,
     /// Their last restores, by name.
     pub restores: BTreeMap<Name, Restore>,
-}
-
-/// A backup with its place.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct ListedBackup {
-    /// The slot that it was made for.
-    pub instance: InstanceId,
-    /// Its repository.
-    pub repository: RepositoryAddress,
-    /// The backup.
-    #[serde(flatten)]
-    pub backup: DataBackup,
 }
 
 impl DataBackupStatus {

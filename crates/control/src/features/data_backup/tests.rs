@@ -6,7 +6,9 @@ use super::*;
 use crate::apply::{self, OrderError};
 use crate::reconcile::Command;
 use crate::world::{Fate, World, id, name};
-use regrow_model::backup::{BackupContent, BackupPlace, DataBackup, Integrity, RestorePhase, Verification};
+use regrow_model::backup::{
+    BackupContent, BackupPlace, DataBackup, Integrity, ListedBackup, RestorePhase, Verification,
+};
 use regrow_model::event::EventKind;
 use regrow_model::feature::Feature;
 use regrow_model::key::Record;

@@ -1,9 +1,8 @@
 //! The backup that a user means.
 
-use super::super::request::BackupError;
+use super::super::error::BackupError;
 use super::super::slot::{DataSlot, Selection, responds};
-use super::super::status::ListedBackup;
-use regrow_model::backup::{BackupPlace, DataBackup, Integrity, Repository, RepositoryAddress};
+use regrow_model::backup::{BackupPlace, DataBackup, Integrity, ListedBackup, Repository, RepositoryAddress};
 use regrow_model::{InstanceId, Time, View};
 use serde::{Deserialize, Serialize};
 

@@ -1,6 +1,6 @@
 //! The plan of a restore: which backup replaces which data, on which node, and which instances stop for it.
 
-use super::super::request::BackupError;
+use super::super::error::BackupError;
 use super::super::slot::{DataSlot, Selection, is_gone, responds};
 use super::choice::{BackupChoice, FoundBackup, candidates, check_reachable};
 use crate::features::data;

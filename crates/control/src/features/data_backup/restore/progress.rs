@@ -1,6 +1,6 @@
 //! The phases of a restore. Each change of the phase is one transaction, together with its effect on the instances.
 
-use super::super::request::BackupError;
+use super::super::error::BackupError;
 use super::super::slot::is_gone;
 use super::plan::{RestoreRequest, plan};
 use crate::features::data;

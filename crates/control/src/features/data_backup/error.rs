@@ -1,0 +1,29 @@
+//! The refusals of requests about backups.
+
+use regrow_model::{InstanceId, Name};
+
+/// Why a request is refused. Nothing was changed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages say what the variants and their fields are")]
+pub enum BackupError {
+    #[error("no instance has data here: name its folders in `data`, or see `regrow data ls`")]
+    NoData,
+    #[error("there is no such backup: `regrow backup ls` lists the backups, and `regrow backup now` makes one")]
+    NoBackup,
+    #[error("name the data to restore, with `--app NAME` or `--group NAME`")]
+    NothingSelected,
+    #[error("none of this data is on a lost node, so nothing was changed; to return to a backup, leave out --lost")]
+    NothingLost,
+    #[error("the data of {0} is being restored: wait for the end, which `regrow backup ls` shows")]
+    Restoring(InstanceId),
+    #[error("the backup of {instance} is on {node}, which does not respond: start it, or choose another with --backup")]
+    BackupUnreachable { instance: InstanceId, node: Name },
+    #[error("the data of {instance} is on {node}, which does not respond: try again when it is back or has failed")]
+    DataUnreachable { instance: InstanceId, node: Name },
+    #[error(
+        "no node can take {0}: it needs a ready one within its `placement`, and a control node for an off-site backup"
+    )]
+    NoNode(InstanceId),
+    #[error("the backups or the nodes have changed since the plan was shown: run the command again")]
+    PlanChanged,
+}
