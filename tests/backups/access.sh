@@ -36,6 +36,9 @@ for verb in now verify 'restore --yes' 'restore --to other'; do
     is_denied as viewer "${words[@]}" --app shop
     is_denied as deployer "${words[@]}" --group blog-web
 done
+regrow deploy -C shop --as staging --domain staging.test
+regrow token create --app staging-shop >staging.token
+is 403 status_for staging POST backups/restore '{"selection": {"app": "staging-shop"}, "from": "shop"}'
 is_denied as deployer ls
 is_denied as deployer key
 is 403 status_for deployer GET 'backups?app=blog'

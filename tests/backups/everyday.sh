@@ -46,3 +46,13 @@ upload after.png third
 is second cat files1/shop/shared/uploads.replaced-*/new.png
 has later sqlite3 files1/shop/shared/db.sqlite3.replaced-*Z .tables
 soon lacks regrow-restore ls -A files1/shop/shared
+
+echo "--- a copy gets the data, as its own user"
+has 'staging-shop is no deployed copy of shop' exits 3 backup restore --as staging --yes
+deploy --as staging --domain staging.test
+pids=$(group_pids shop-web)
+has 'staging-shop-web-0 gets the backup' backup restore --as staging --backup "$good" --yes
+is_healthy staging-shop
+is first regrow shell --app staging-shop web -- sh -c 'cat uploads/logo.png; echo other >uploads/logo.png; test -w db.sqlite3'
+is first inside 'cat uploads/logo.png'
+is "$pids" group_pids shop-web

@@ -28,3 +28,7 @@ has 'files changed while the backup' backup restore --dry-run
 backup restore --backup "$good" --yes
 soon has '1 of 1 healthy' regrow status --app shop
 is 'first 70 700 70 644' in_container 'echo $(busybox cat /tables/row; busybox stat -c "%u %a" /tables /tables/row)'
+
+regrow deploy -C shop --as staging
+backup restore --as staging --backup "$good" --yes
+soon is first regrow shell --app staging-shop --in web-0 -- busybox cat /tables/row

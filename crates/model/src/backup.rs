@@ -117,6 +117,9 @@ pub struct BackupContent {
     pub files: u64,
     /// Their size.
     pub bytes: u64,
+    /// See [`crate::data::Dataset::user`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub user: Option<u32>,
 }
 
 /// A test restore.

@@ -96,7 +96,7 @@ async fn plan_restore(
     body: Bytes,
 ) -> Result<Json<RestorePlan>, Refusal> {
     let request: RestoreRequest = read(body)?;
-    may_use_data(&agent, &context, &request.selection).await?;
+    may_restore(&agent, &context, &request).await?;
     Ok(Json(agent.report(move |snapshot| restore::plan(&snapshot.view, &request)).await?.map_err(refused)?))
 }
 
@@ -106,7 +106,7 @@ async fn start_restore(
     body: Bytes,
 ) -> Changed {
     let request: RestoreRequest = read(body)?;
-    may_use_data(&agent, &context, &request.selection).await?;
+    may_restore(&agent, &context, &request).await?;
     change(&agent, &context, Request::Restore(request)).await
 }
 
@@ -165,6 +165,14 @@ fn may(context: &RequestContext, selection: &Selection, access: Access) -> Resul
     let target =
         || Target::Named(selection.app.as_ref().map_or("backups".to_owned(), |app| format!("backups of {app}")));
     Ok(context.may(&asked, "use", target).map(drop)?)
+}
+
+async fn may_restore(agent: &Agent, context: &RequestContext, request: &RestoreRequest) -> Result<(), Refusal> {
+    may_use_data(agent, context, &request.selection).await?;
+    if let Some(original) = &request.from {
+        may_use_data(agent, context, &Selection { app: Some(original.clone()), group: None }).await?;
+    }
+    Ok(())
 }
 
 /// The data of an app is for those who could deploy it as it runs now.

@@ -25,6 +25,7 @@ use std::path::PathBuf;
 ///   regrow backup restore
 ///   regrow backup restore --at "2026-12-23 07:00"
 ///   regrow backup restore --app shop --lost
+///   regrow backup restore --as staging
 ///   regrow backup restore --backup 5c1e07aa --to ./copy
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
@@ -41,6 +42,9 @@ pub(super) struct Restore {
     /// The node for the data of lost nodes. Default: the one with the fewest instances
     #[arg(long, value_name = "NAME")]
     node: Option<Name>,
+    /// Give the app's data to this copy of it, from `regrow deploy --as`. The app itself does not change
+    #[arg(long = "as", value_name = "COPY", conflicts_with = "to")]
+    copy: Option<Name>,
     /// Write the files into this new folder, and change nothing in the cluster
     #[arg(long, value_name = "FOLDER", conflicts_with_all = ["lost", "node", "dry_run"])]
     to: Option<PathBuf>,
@@ -62,7 +66,12 @@ impl Restore {
         if let Some(folder) = &self.to {
             return download::run(client, Download { selection, backup }, folder, json).await;
         }
-        let mut request = RestoreRequest { selection, backup, lost: self.lost, node: self.node, confirmed: None };
+        let mut request =
+            RestoreRequest { selection, backup, from: None, lost: self.lost, node: self.node, confirmed: None };
+        if let Some(copy) = &self.copy {
+            request.from = request.selection.app.clone();
+            request.selection = in_copy(&request.selection, copy)?;
+        }
         let plan: RestorePlan = client.post(&format!("{BACKUPS}/restore/plan"), &request).await?;
         if request.node.is_some() && plan.lost.is_empty() {
             return Err(Failure::usage("--node is for the data of a lost node; all this data is restored where it is"));
@@ -85,6 +94,13 @@ impl Restore {
         let applied: Applied = client.post(&format!("{BACKUPS}/restore"), &request).await?;
         follow(client, &request.selection, &plan.name, &applied).await
     }
+}
+
+/// The same slots in a copy of their app.
+fn in_copy(selection: &Selection, copy: &Name) -> Result<Selection, Failure> {
+    let app = selection.app.as_ref().ok_or_else(|| Failure::usage("--as needs an app: add `--app NAME`"))?;
+    let prefixed = |name: &Name| Name::new(&format!("{copy}-{name}")).map_err(Failure::usage);
+    Ok(Selection { app: Some(prefixed(app)?), group: selection.group.as_ref().map(prefixed).transpose()? })
 }
 
 fn described(plan: &RestorePlan, now: Time) -> String {

@@ -83,7 +83,12 @@ impl<'a> Snapshot<'a> {
                 self.add_database_file(path, database, found).map_err(cannot("copy", path))?;
             }
         }
-        let content = BackupContent { path: source.path.clone(), files: inventory.files, bytes: inventory.bytes };
+        let content = BackupContent {
+            path: source.path.clone(),
+            files: inventory.files,
+            bytes: inventory.bytes,
+            user: source.user,
+        };
         self.contents.insert(source.location.clone(), content);
         Ok(())
     }

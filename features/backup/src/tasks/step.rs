@@ -83,7 +83,8 @@ async fn take(agent: &Agent, due: &DueStep, parent: Option<String>) -> Result<St
         _ => return Err(OrderError::Node { node: due.node().clone(), why: "it names no snapshot".to_owned() }),
     };
     let contents = due.slot.sources.iter().filter_map(|source| {
-        let content = BackupContent { path: source.path.clone(), ..reported.get(&source.location)?.clone() };
+        let content =
+            BackupContent { path: source.path.clone(), user: source.user, ..reported.get(&source.location)?.clone() };
         Some((source.location.clone(), content))
     });
     let backup = DataBackup {

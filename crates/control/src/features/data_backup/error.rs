@@ -24,6 +24,8 @@ pub enum BackupError {
         "no node can take {0}: it needs a ready one within its `placement`, and a control node for an off-site backup"
     )]
     NoNode(InstanceId),
+    #[error("{copy} is no deployed copy of {original}: deploy one first, with `regrow deploy --as NAME`")]
+    NoCopy { copy: Name, original: Name },
     #[error("the backups or the nodes have changed since the plan was shown: run the command again")]
     PlanChanged,
 }

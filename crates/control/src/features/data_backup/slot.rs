@@ -37,6 +37,8 @@ pub struct DataSource {
     pub path: String,
     /// It has had files. Otherwise it may be missing, because a program creates its file itself.
     pub must_exist: bool,
+    /// See [`regrow_model::data::Dataset::user`].
+    pub user: Option<u32>,
 }
 
 /// The slots that a command is for. The default selects all.
@@ -118,6 +120,7 @@ fn of(view: &View, id: &InstanceId, data: &Data) -> Option<DataSlot> {
         location: dataset.location.clone(),
         path: path_in_snapshot(&dataset.location, app),
         must_exist: dataset.has_files,
+        user: dataset.user,
     });
     let is_preview = app.is_some_and(|app| app.wanted.preview_of.is_some());
     Some(DataSlot {

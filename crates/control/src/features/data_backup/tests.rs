@@ -80,7 +80,8 @@ fn work(world: &mut World, files: u64, integrity: Integrity) {
 }
 
 fn backup(world: &World, slot: &DataSlot, files: u64) -> DataBackup {
-    let content = |source: &DataSource| BackupContent { path: source.path.clone(), files, bytes: files * 100 };
+    let content =
+        |source: &DataSource| BackupContent { path: source.path.clone(), files, bytes: files * 100, user: None };
     DataBackup {
         id: format!("{:08x}{:056x}", world.view.revision.0, 0),
         at: world.now,

@@ -84,6 +84,6 @@ pub(super) fn check_reachable(view: &View, id: &InstanceId, address: &Repository
     }
 }
 
-fn with_backups(repository: &Repository) -> impl Iterator<Item = FoundBackup<'_>> {
+pub(super) fn with_backups(repository: &Repository) -> impl Iterator<Item = FoundBackup<'_>> {
     repository.backups.iter().map(move |backup| (repository, backup))
 }

@@ -1,6 +1,7 @@
-//! Restores: choosing the backups (`choice`), the plan that a user confirms (`plan`), and its phases (`progress`).
+//! Restores: choosing the backups (`choice`, `copy`), the plan that a user confirms (`plan`), and its phases (`progress`).
 
 mod choice;
+mod copy;
 mod plan;
 mod progress;
 

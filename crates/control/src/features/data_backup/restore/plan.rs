@@ -3,9 +3,10 @@
 use super::super::error::BackupError;
 use super::super::slot::{DataSlot, Selection, is_gone, responds};
 use super::choice::{BackupChoice, FoundBackup, candidates, check_reachable};
+use super::copy::Original;
 use crate::features::data;
 use crate::features::data::listing::DataUse;
-use regrow_model::backup::{BackupPlace, Integrity, RestorePart, short_id};
+use regrow_model::backup::{BackupContent, BackupPlace, DataBackup, Integrity, RestorePart, short_id};
 use regrow_model::{Digest, InstanceId, Name, View};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -19,6 +20,8 @@ pub struct RestoreRequest {
     pub selection: Selection,
     /// Their backups.
     pub backup: BackupChoice,
+    /// The backups are those of this app, and the selected app is a copy of it.
+    pub from: Option<Name>,
     /// Only the data of lost nodes is restored.
     pub lost: bool,
     /// The node for the data of lost nodes. Default: the one with the fewest instances.
@@ -53,6 +56,7 @@ impl RestorePlan {
 pub fn plan(view: &View, request: &RestoreRequest) -> Result<RestorePlan, BackupError> {
     let Selection { app, group } = &request.selection;
     let name = app.as_ref().or(group.as_ref()).ok_or(BackupError::NothingSelected)?;
+    let original = request.from.as_ref().map(|from| Original::of(view, name, from)).transpose()?;
     let mut slots = request.selection.slots(view);
     if slots.is_empty() {
         return Err(BackupError::NoData);
@@ -69,11 +73,18 @@ pub fn plan(view: &View, request: &RestoreRequest) -> Result<RestorePlan, Backup
         warnings: Vec::new(),
     };
     for slot in &slots {
-        match request.backup.among(candidates(view, slot)) {
-            Some(found) => add_part(view, request, slot, found, &mut plan)?,
-            None if matches!(request.backup, BackupChoice::Id(_)) => {}
-            None => plan.warnings.push(format!("{} has no such backup, and its own data is left out", slot.id)),
-        }
+        let backups =
+            original.as_ref().map_or_else(|| candidates(view, slot), |original| original.candidates(view, slot));
+        let Some((repository, backup)) = request.backup.among(backups.iter().copied()) else {
+            if !matches!(request.backup, BackupChoice::Id(_)) {
+                plan.warnings.push(format!("{} has no such backup, and its own data is left out", slot.id));
+            }
+            continue;
+        };
+        let contents =
+            original.as_ref().map_or_else(|| own_contents(backup, slot), |original| original.contents(backup, slot));
+        plan.warnings.extend(doubts(slot, (repository, backup), &backups));
+        add_part(view, request, slot, (repository, backup), contents, &mut plan)?;
     }
     if plan.parts.is_empty() {
         return Err(BackupError::NoBackup);
@@ -82,16 +93,22 @@ pub fn plan(view: &View, request: &RestoreRequest) -> Result<RestorePlan, Backup
     Ok(plan)
 }
 
+/// Data that the slot no longer has stays in the backup.
+fn own_contents(backup: &DataBackup, slot: &DataSlot) -> BTreeMap<String, BackupContent> {
+    let mut contents = backup.contents.clone();
+    contents.retain(|location, _| slot.sources.iter().any(|source| source.location == *location));
+    contents
+}
+
 fn add_part(
     view: &View,
     request: &RestoreRequest,
     slot: &DataSlot,
     (repository, backup): FoundBackup<'_>,
+    contents: BTreeMap<String, BackupContent>,
     plan: &mut RestorePlan,
 ) -> Result<(), BackupError> {
     check_reachable(view, &slot.id, &repository.address)?;
-    let mut contents = backup.contents.clone();
-    contents.retain(|location, _| slot.sources.iter().any(|source| source.location == *location));
     let users = users_of(view, &slot.node, &Vec::from_iter(contents.keys()));
     let is_offsite = matches!(repository.address.place, BackupPlace::Offsite(_));
     let node = if is_gone(view, &slot.node) {
@@ -106,7 +123,6 @@ fn add_part(
         slot.node.clone()
     };
     plan.instances.extend(users.into_iter().map(|id| (id, node.clone())));
-    plan.warnings.extend(doubts(view, slot, (repository, backup)));
     plan.parts.push(RestorePart {
         instance: slot.id.clone(),
         node,
@@ -158,8 +174,9 @@ fn new_node(
     nodes.min_by_key(|node| view.assignments.ids_on(node).len()).cloned()
 }
 
-fn doubts(view: &View, slot: &DataSlot, (repository, backup): FoundBackup<'_>) -> Vec<String> {
-    let title = format!("the backup {} of {}", short_id(&backup.id), slot.id);
+/// `all`: the backups that it was chosen from.
+fn doubts(slot: &DataSlot, (repository, backup): FoundBackup<'_>, all: &[FoundBackup<'_>]) -> Vec<String> {
+    let title = format!("the backup {} for {}", short_id(&backup.id), slot.id);
     let mut doubts = Vec::new();
     if backup.changed_meanwhile {
         doubts.push(format!("files changed while {title} was made, so they may not fit together"));
@@ -170,7 +187,7 @@ fn doubts(view: &View, slot: &DataSlot, (repository, backup): FoundBackup<'_>) -
     if repository.is_damaged {
         doubts.push(format!("{title} is in a damaged repository; if it cannot be read, nothing is changed"));
     }
-    let earlier = candidates(view, slot).into_iter().map(|(_, other)| other).filter(|other| other.at < backup.at);
+    let earlier = all.iter().map(|(_, other)| other).filter(|other| other.at < backup.at);
     if let Some(previous) = earlier.max_by_key(|other| other.at)
         && previous.node == backup.node
         && let Some(location) = previous.precedes_loss.first()

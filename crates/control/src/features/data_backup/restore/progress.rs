@@ -12,6 +12,7 @@ use regrow_model::key::{Change, Record};
 use regrow_model::limits::truncated_output;
 use regrow_model::observed::{Data, Phase};
 use regrow_model::{CauseId, InstanceId, Name, Recorded, Ref, Time, View};
+use std::path::Path;
 
 /// The next work of a restore.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -117,7 +118,7 @@ pub(in super::super) fn advance(
         (RestorePhase::Replacing, RestoreProgress::Replaced) => {
             restore.phase = RestorePhase::Done;
             restore.problem = None;
-            recorded.changes.extend(known.instances.iter().filter_map(|(id, node)| adopt(view, id, node, cause, now)));
+            recorded.changes.extend(known.instances.iter().filter_map(|(id, node)| adopt(view, known, id, node, now)));
             recorded.events = events(known, EventKind::DataRestore, "its data is restored");
         }
         (RestorePhase::Fetching | RestorePhase::Stopping, RestoreProgress::Failed(reason)) => {
@@ -162,9 +163,18 @@ fn stop(view: &View, id: &InstanceId, cause: &CauseId, now: Time) -> Option<Chan
 }
 
 /// Ties a slot to the node with the restored data, and lets it start on that data.
-fn adopt(view: &View, id: &InstanceId, node: &Name, cause: &CauseId, now: Time) -> Option<Change> {
+fn adopt(view: &View, restore: &Restore, id: &InstanceId, node: &Name, now: Time) -> Option<Change> {
+    let cause = &restore.cause;
     let before = data::of(view, id)?;
     let mut data = if before.node == *node { Data::clone(before) } else { data::moved(view, before, node, cause, now) };
+    // The files have the user of the backup. If the slot has another by now, its next start gives them to that.
+    let restored = restore.parts.iter().filter(|part| part.instance == *id).flat_map(|part| &part.contents);
+    for (location, content) in restored {
+        for dataset in data.datasets.iter_mut().filter(|dataset| Path::new(&dataset.location).starts_with(location)) {
+            dataset.user = content.user.or(dataset.user);
+            dataset.began_empty = true;
+        }
+    }
     // For a slot that starts much later, the confirmation would cover other data. Restored files have no marker, and are used.
     let starts_now =
         view.assignments.contains_key(id) && view.groups.get(&id.group).is_some_and(|group| !group.spec.once);
