@@ -48,7 +48,7 @@ has later sqlite3 files1/shop/shared/db.sqlite3.replaced-*Z .tables
 soon lacks regrow-restore ls -A files1/shop/shared
 
 echo "--- a copy gets the data, as its own user"
-has 'staging-shop is no deployed copy of shop' exits 3 backup restore --as staging --yes
+has 'no app or group `staging-shop`' exits 4 backup restore --as staging --yes
 deploy --as staging --domain staging.test
 pids=$(group_pids shop-web)
 has 'staging-shop-web-0 gets the backup' backup restore --as staging --backup "$good" --yes
@@ -56,3 +56,11 @@ is_healthy staging-shop
 is first regrow shell --app staging-shop web -- sh -c 'cat uploads/logo.png; echo other >uploads/logo.png; test -w db.sqlite3'
 is first inside 'cat uploads/logo.png'
 is "$pids" group_pids shop-web
+
+echo "--- the backups outlive the app, also under its new name"
+regrow app rename shop store
+regrow app rm store --yes
+has 'only backups are left' exits 3 regrow backup restore --app store --yes
+regrow backup restore --app store --backup "$good" --to later/copy
+is first cat later/copy/shop-web-0/files/uploads/logo.png
+has 'no app or group `stor`' exits 4 regrow backup ls --app stor

@@ -96,6 +96,10 @@ impl Command {
                     (Ok(Some(found)), _) => ChosenApp::Deployed(Box::new(found)),
                     (Ok(None), _) => ChosenApp::None,
                     (Err(failure), Some(name)) if failure.code == Code::NotFound => ChosenApp::Removed(name),
+                    (Err(failure), None) if failure.code == Code::NotFound => {
+                        let hint = "for the backups of a removed app, add `--app NAME`";
+                        return Err(Failure::new(failure.code, format!("{failure}\n  {hint}")));
+                    }
                     (Err(failure), _) => return Err(failure),
                 };
                 backup.run(target, chosen).await

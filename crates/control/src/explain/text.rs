@@ -58,7 +58,7 @@ fn rule(rule: Rule) -> &'static str {
         Rule::Drain => "the drain",
         Rule::KnownBad => "a version that failed before",
         Rule::Placement => "no free node or port",
-        Rule::Data => "its data is on another node",
+        Rule::Data => "its data is not available",
         Rule::Image => "the image of its containers",
         Rule::UnknownRecord => "a record that this agent does not understand",
     }

@@ -78,14 +78,13 @@ async fn list(
     Extension(context): Extension<RequestContext>,
     Query(selection): Query<Selection>,
 ) -> Result<Json<BackupListing>, Refusal> {
-    may(&context, &selection, Access::Read)?;
+    let selection = resolved(&agent, &context, selection, Access::Read).await?;
     Ok(Json(agent.report(move |snapshot| data_backup::listing(&snapshot.view, &selection, now())).await?))
 }
 
 fn run(step: BackupStep) -> MethodRouter<Agent> {
     post(async move |State(agent): State<Agent>, Extension(context): Extension<RequestContext>, body: Bytes| {
-        let selection = read(body)?;
-        may(&context, &selection, Access::Write)?;
+        let selection = resolved(&agent, &context, read(body)?, Access::Write).await?;
         change(&agent, &context, Request::Run(step, selection)).await
     })
 }
@@ -95,8 +94,7 @@ async fn plan_restore(
     Extension(context): Extension<RequestContext>,
     body: Bytes,
 ) -> Result<Json<RestorePlan>, Refusal> {
-    let request: RestoreRequest = read(body)?;
-    may_restore(&agent, &context, &request).await?;
+    let request = permitted_restore(&agent, &context, read(body)?).await?;
     Ok(Json(agent.report(move |snapshot| restore::plan(&snapshot.view, &request)).await?.map_err(refused)?))
 }
 
@@ -105,8 +103,7 @@ async fn start_restore(
     Extension(context): Extension<RequestContext>,
     body: Bytes,
 ) -> Changed {
-    let request: RestoreRequest = read(body)?;
-    may_restore(&agent, &context, &request).await?;
+    let request = permitted_restore(&agent, &context, read(body)?).await?;
     change(&agent, &context, Request::Restore(request)).await
 }
 
@@ -136,8 +133,9 @@ async fn show_key(State(agent): State<Agent>) -> Result<Json<String>, Refusal> {
 }
 
 async fn downloads(agent: &Agent, context: &RequestContext, wanted: Download) -> Result<Vec<ListedBackup>, Refusal> {
-    let deployer = may_use_data(agent, context, &wanted.selection).await?;
-    let found = agent.report(move |snapshot| restore::downloads(&snapshot.view, &wanted.selection, &wanted.backup));
+    let selection = resolved(agent, context, wanted.selection, Access::Write).await?;
+    let deployer = deployer(agent, context, &selection).await?;
+    let found = agent.report(move |snapshot| restore::downloads(&snapshot.view, &selection, &wanted.backup));
     let found = found.await?.map_err(refused)?;
     // An earlier release of an administrator can have had such data.
     let mut contents = found.iter().flat_map(|listed| listed.backup.contents.values());
@@ -167,21 +165,36 @@ fn may(context: &RequestContext, selection: &Selection, access: Access) -> Resul
     Ok(context.may(&asked, "use", target).map(drop)?)
 }
 
-async fn may_restore(agent: &Agent, context: &RequestContext, request: &RestoreRequest) -> Result<(), Refusal> {
-    may_use_data(agent, context, &request.selection).await?;
+/// A removed app can have had another name, for which the caller needs the permission too.
+async fn resolved(
+    agent: &Agent,
+    context: &RequestContext,
+    selection: Selection,
+    access: Access,
+) -> Result<Selection, Refusal> {
+    may(context, &selection, access)?;
+    let selection = agent.report(move |snapshot| selection.resolved(&snapshot.view)).await?.map_err(refused)?;
+    may(context, &selection, access)?;
+    Ok(selection)
+}
+
+async fn permitted_restore(
+    agent: &Agent,
+    context: &RequestContext,
+    request: RestoreRequest,
+) -> Result<RestoreRequest, Refusal> {
     if let Some(original) = &request.from {
-        may_use_data(agent, context, &Selection { app: Some(original.clone()), group: None }).await?;
+        let of_original = Selection { app: Some(original.clone()), group: None };
+        may(context, &of_original, Access::Write)?;
+        deployer(agent, context, &of_original).await?;
     }
-    Ok(())
+    let selection = resolved(agent, context, request.selection, Access::Write).await?;
+    deployer(agent, context, &selection).await?;
+    Ok(RestoreRequest { selection, ..request })
 }
 
 /// The data of an app is for those who could deploy it as it runs now.
-async fn may_use_data(
-    agent: &Agent,
-    context: &RequestContext,
-    selection: &Selection,
-) -> Result<Option<Deployer>, Refusal> {
-    may(context, selection, Access::Write)?;
+async fn deployer(agent: &Agent, context: &RequestContext, selection: &Selection) -> Result<Option<Deployer>, Refusal> {
     let Some(app) = &selection.app else { return Ok(None) };
     Ok(Some(Deployer::of(agent, context, app).await?))
 }

@@ -1,7 +1,7 @@
 //! `regrow backup restore --to FOLDER`.
 
 use crate::api::backups::{BACKUPS, Download};
-use futures_util::StreamExt;
+use futures_util::{FutureExt, StreamExt};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Failure, print, print_json};
 use regrow_client::progress::Progress;
@@ -21,6 +21,7 @@ pub(super) async fn run(client: &Client, wanted: Download, folder: &Path, json: 
         return Err(Failure::usage(format!("{} exists already: name a new folder", folder.display())));
     }
     let backups: Vec<ListedBackup> = client.post(&format!("{BACKUPS}/download/plan"), &wanted).await?;
+    std::fs::create_dir_all(folder_of(folder)).map_err(cannot_write)?;
     let mut builder = tempfile::Builder::new();
     let private = std::os::unix::fs::PermissionsExt::from_mode(0o700);
     let unfinished = builder.prefix(".regrow-download-").permissions(private).tempdir_in(folder_of(folder));
@@ -45,7 +46,7 @@ async fn unpack(client: &Client, wanted: Download, listed: &ListedBackup, folder
     let id = short_id(&listed.backup.id);
     let cannot_unpack =
         |error: io::Error| Failure::failed(format!("cannot unpack the backup {id}: {}", reason(&error)));
-    let mut chunks = client.download(&format!("{BACKUPS}/download"), serde_json::json!(wanted)).await?.boxed();
+    let chunks = client.download(&format!("{BACKUPS}/download"), serde_json::json!(wanted)).await?.boxed();
     let (mut reader, mut writer) = io::pipe().map_err(cannot_unpack)?;
     let folder = folder.to_owned();
     let unpacking = std::thread::spawn(move || {
@@ -55,6 +56,8 @@ async fn unpack(client: &Client, wanted: Download, listed: &ListedBackup, folder
     let mut progress = Progress::new();
     let mut received = 0;
     let mut is_complete = true;
+    // After Ctrl-C, the unfinished folder is still to be removed.
+    let mut chunks = chunks.take_until(tokio::signal::ctrl_c().boxed());
     while let Some(chunk) = chunks.next().await {
         is_complete = chunk.is_ok();
         // A failed write has its reason in the thread's result.
@@ -65,6 +68,9 @@ async fn unpack(client: &Client, wanted: Download, listed: &ListedBackup, folder
     progress.clear();
     drop(writer);
     let unpacked = unpacking.join().expect("unpacking does not panic");
+    if chunks.is_stopped() && chunks.take_result().is_some() {
+        return Err(Failure::failed("interrupted; nothing was written"));
+    }
     if !is_complete {
         let hint = "`regrow backup verify` checks the repository, and --backup chooses another backup";
         return Err(Failure::failed(format!("the backup {id} has not arrived completely\n  {hint}")));

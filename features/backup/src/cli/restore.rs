@@ -92,6 +92,7 @@ impl Restore {
         }
         request.confirmed = Some(plan.id());
         let applied: Applied = client.post(&format!("{BACKUPS}/restore"), &request).await?;
+        say("The cluster now carries it out, also if you end this command.");
         follow(client, &request.selection, &plan.name, &applied).await
     }
 }
@@ -119,8 +120,9 @@ fn described(plan: &RestorePlan, now: Time) -> String {
         };
     }
     let instances = Vec::from_iter(plan.instances.keys().map(ToString::to_string)).join(", ");
-    text +=
-        &format!("Stopped meanwhile: {instances}. Afterwards the app lacks all that was written since the backup.\n");
+    text += &format!(
+        "Not running meanwhile: {instances}. The restored data lacks all that was written since the backup.\n"
+    );
     text.extend(plan.warnings.iter().map(|warning| format!("warning: {}\n", plain(warning))));
     text
 }
@@ -146,7 +148,7 @@ async fn follow(client: &Client, selection: &Selection, name: &Name, applied: &A
         let hint = "no data was changed; `regrow backup ls` lists other backups for --backup";
         return Err(Failure::failed(format!("cannot restore {name}: {why}\n  {hint}")));
     }
-    say("The data is restored, and its instances are starting: `regrow status` shows them.");
+    say("The data is restored. `regrow status` shows its instances.");
     Ok(())
 }
 

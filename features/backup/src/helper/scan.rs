@@ -26,8 +26,8 @@ pub(super) struct Inventory {
 
 pub(super) fn inventory(top: &Path) -> io::Result<Inventory> {
     let mut inventory = Inventory::default();
-    for_each_file(top, |path, metadata| {
-        if is_journal(&path) {
+    for_each_entry(top, |path, metadata| {
+        if metadata.is_dir() || is_journal(&path) {
             return;
         }
         inventory.files += 1;
@@ -39,11 +39,14 @@ pub(super) fn inventory(top: &Path) -> io::Result<Inventory> {
     Ok(inventory)
 }
 
-/// Whether a file has changed at this time or later. The `copied` databases and their journals do not count.
+/// Whether a file or a folder has changed at this time or later.
+///
+/// The `copied` databases do not count. Neither do their journals, nor their folders, in which those come and go.
 pub(super) fn has_changed(top: &Path, since: FileTime, copied: &[String]) -> io::Result<bool> {
-    let ignored = BTreeSet::from_iter(copied.iter().flat_map(|path| with_journals(path)).map(PathBuf::from));
+    let mut ignored = BTreeSet::from_iter(copied.iter().flat_map(|path| with_journals(path)).map(PathBuf::from));
+    ignored.extend(copied.iter().filter_map(|path| Some(Path::new(path).parent()?.to_owned())));
     let mut has_changed = false;
-    for_each_file(top, |path, metadata| {
+    for_each_entry(top, |path, metadata| {
         has_changed |= (metadata.ctime(), metadata.ctime_nsec()) >= since && !ignored.contains(&path);
     })?;
     Ok(has_changed)
@@ -55,21 +58,18 @@ pub(super) fn file_time_now() -> FileTime {
     (now.tv_sec, now.tv_nsec)
 }
 
-/// Files and folders that are removed meanwhile are left out.
-fn for_each_file(top: &Path, mut visit: impl FnMut(PathBuf, Metadata)) -> io::Result<()> {
+/// Visits the files and the folders. Those that are removed meanwhile are left out.
+fn for_each_entry(top: &Path, mut visit: impl FnMut(PathBuf, Metadata)) -> io::Result<()> {
     let metadata = top.symlink_metadata()?;
-    if metadata.is_file() {
-        visit(top.to_owned(), metadata);
-        return Ok(());
-    }
     let mut folders = Vec::from_iter(metadata.is_dir().then(|| top.to_owned()));
+    visit(top.to_owned(), metadata);
     while let Some(folder) = folders.pop() {
         for entry in if_exists(fs::read_dir(&folder))?.into_iter().flatten() {
             let Some(entry) = if_exists(entry)? else { break };
-            match if_exists(entry.metadata())? {
-                Some(metadata) if metadata.is_dir() => folders.push(entry.path()),
-                Some(metadata) if metadata.is_file() => visit(entry.path(), metadata),
-                Some(_) | None => {}
+            let Some(metadata) = if_exists(entry.metadata())? else { continue };
+            folders.extend(metadata.is_dir().then(|| entry.path()));
+            if metadata.is_dir() || metadata.is_file() {
+                visit(entry.path(), metadata);
             }
         }
     }

@@ -64,8 +64,11 @@ impl<'a> Snapshot<'a> {
 
         let summary: serde_json::Value = serde_json::from_str(&finished.last_line).unwrap_or_default();
         let id = summary["snapshot_id"].as_str().ok_or_else(|| OrderError::Restic("it names no snapshot".into()))?;
-        let has_changed = scan::has_changed(&top, began, &self.copied).map_err(cannot("read", "the data"))?;
-        let changed_meanwhile = has_changed || finished.has_missed_files;
+        let mut changed_meanwhile = finished.has_missed_files;
+        for (location, content) in &self.contents {
+            let has_changed = scan::has_changed(&top.join(&content.path), began, &self.copied);
+            changed_meanwhile |= has_changed.map_err(cannot("read", location))?;
+        }
         Ok(Outcome::Taken { id: id.to_owned(), contents: self.contents, changed_meanwhile })
     }
 
@@ -75,6 +78,7 @@ impl<'a> Snapshot<'a> {
         };
         let in_snapshot = self.tree.add(path, Path::new(SNAPSHOT).join(&source.path)).map_err(cannot("mount", path))?;
         let inventory = scan::inventory(&in_snapshot).map_err(cannot("read", path))?;
+        let mut bytes = inventory.bytes;
         for (database, found) in &inventory.databases {
             Reserve::Working.check(&self.copies, found.len())?;
             if metadata.is_dir() {
@@ -82,13 +86,10 @@ impl<'a> Snapshot<'a> {
             } else {
                 self.add_database_file(path, database, found).map_err(cannot("copy", path))?;
             }
+            // The copy also has the transactions from the journal.
+            bytes = bytes - found.len() + database.metadata().map_or(found.len(), |copy| copy.len());
         }
-        let content = BackupContent {
-            path: source.path.clone(),
-            files: inventory.files,
-            bytes: inventory.bytes,
-            user: source.user,
-        };
+        let content = BackupContent { path: source.path.clone(), files: inventory.files, bytes, user: source.user };
         self.contents.insert(source.location.clone(), content);
         Ok(())
     }

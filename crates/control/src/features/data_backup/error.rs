@@ -8,13 +8,19 @@ use regrow_model::{InstanceId, Name};
 pub enum BackupError {
     #[error("no instance has data here: name its folders in `data`, or see `regrow data ls`")]
     NoData,
-    #[error("there is no such backup: `regrow backup ls` lists the backups, and `regrow backup now` makes one")]
+    #[error("there is no app or group `{0}`, and no backup of one: `regrow backup ls` lists all backups")]
+    NotFound(Name),
+    #[error("only backups are left of this data: deploy its app again first, or restore with `--to FOLDER`")]
+    NotDeployed,
+    #[error("there is no such backup: `regrow backup ls` lists the ids and the times of all")]
     NoBackup,
     #[error("name the data to restore, with `--app NAME` or `--group NAME`")]
     NothingSelected,
     #[error("none of this data is on a lost node, so nothing was changed; to return to a backup, leave out --lost")]
     NothingLost,
-    #[error("the data of {0} is being restored: wait for the end, which `regrow backup ls` shows")]
+    #[error(
+        "the data of {0} is being restored: see `regrow backup ls`; if that restore is stuck, restore all its data again"
+    )]
     Restoring(InstanceId),
     #[error("the backup of {instance} is on {node}, which does not respond: start it, or choose another with --backup")]
     BackupUnreachable { instance: InstanceId, node: Name },

@@ -24,7 +24,7 @@ pub use catalog::{StepReport, StepResult};
 pub use error::BackupError;
 pub use repository::may_use_repository;
 pub use request::Request;
-pub(crate) use restore::is_being_restored;
+pub(crate) use restore::hold_reason;
 pub use slot::{DataSlot, DataSource, Selection, settings};
 pub use status::{BackupListing, DataBackupStatus, is_failing, listing};
 pub(crate) use status::{explained, restore_hint, statuses};

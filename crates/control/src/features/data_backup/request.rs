@@ -49,7 +49,7 @@ impl Request {
 fn run(view: &View, step: BackupStep, selection: &Selection) -> Result<Recorded, BackupError> {
     let mut slots = selection.slots(view);
     if slots.is_empty() {
-        return Err(BackupError::NoData);
+        return Err(selection.without_slots(view));
     }
     // Without regular backups, as in edition 1, a user can still ask for one.
     if slots.iter().any(|slot| slot.is_backed_up) {

@@ -1,5 +1,6 @@
 //! The slots that have data, and the part of it that each one's backups contain.
 
+use super::error::BackupError;
 use crate::features::data;
 use crate::features::data::listing::DataUse;
 use regrow_model::app::App;
@@ -24,7 +25,7 @@ pub struct DataSlot {
     pub since: Time,
     /// Whether it gets regular backups.
     pub is_backed_up: bool,
-    /// Never empty. Data that several slots share on a node is the source of one of them.
+    /// Never empty. Data that several slots of an app share on a node is the source of one of them.
     pub sources: Vec<DataSource>,
 }
 
@@ -57,10 +58,56 @@ impl Selection {
         is_of_app && self.group.as_ref().is_none_or(|group| *group == id.group)
     }
 
+    /// For a group, they include the part of other slots' sources that the group uses too.
     pub(super) fn slots(&self, view: &View) -> Vec<DataSlot> {
         let mut slots = all(view);
-        slots.retain(|slot| self.contains(&slot.id, slot.app.as_ref()));
+        slots.retain(|slot| self.app.is_none() || slot.app == self.app);
+        let Some(group) = &self.group else { return slots };
+        let of_group = data::all(view).filter(|(id, _)| id.group == *group);
+        let members = Vec::from_iter(of_group.filter_map(|(id, data)| of(view, id, data)));
+        for slot in &mut slots {
+            let neighbours = members.iter().filter(|member| member.node == slot.node && member.app == slot.app);
+            let used = Vec::from_iter(neighbours.flat_map(|member| &member.sources));
+            slot.sources.retain(|source| used.iter().any(|used| contains(&source.location, &used.location)));
+        }
+        slots.retain(|slot| !slot.sources.is_empty());
         slots
+    }
+
+    /// The repositories of the selected slots, also of those that no longer exist.
+    pub(super) fn repositories<'a>(&self, view: &'a View) -> Vec<(&'a InstanceId, &'a Repository)> {
+        let slots = self.slots(view);
+        let mut found = Vec::new();
+        for (id, catalog) in &view.data_backups {
+            let is_selected = |repository: &&Repository| {
+                let app = repository.app.as_ref();
+                self.contains(id, app) || slots.iter().any(|slot| slot.id == *id && slot.app.as_ref() == app)
+            };
+            found.extend(catalog.repositories.iter().filter(is_selected).map(|repository| (id, repository)));
+        }
+        found
+    }
+
+    /// Gives a removed app the name of its records.
+    ///
+    /// Errors: nothing of this name exists, or has backups.
+    pub fn resolved(mut self, view: &View) -> Result<Selection, BackupError> {
+        if let Some(app) = self.app.as_mut().filter(|app| !view.deploys.contains_key(*app))
+            && let Some(removed) = data::removed_app(view, app)
+        {
+            *app = removed.name.clone();
+        }
+        let unknown_app = self.app.as_ref().filter(|app| !view.deploys.contains_key(*app));
+        let unknown_group = self.group.as_ref().filter(|group| !view.groups.contains_key(*group));
+        match unknown_app.or(unknown_group) {
+            Some(name) if self.repositories(view).is_empty() => Err(BackupError::NotFound(name.clone())),
+            Some(_) | None => Ok(self),
+        }
+    }
+
+    /// The error for a selection without any slot.
+    pub(super) fn without_slots(&self, view: &View) -> BackupError {
+        if self.repositories(view).is_empty() { BackupError::NoData } else { BackupError::NotDeployed }
     }
 }
 
@@ -83,14 +130,30 @@ pub fn settings(view: &View) -> Backups {
 /// All slots with data of their own, in the order of their ids.
 pub(super) fn all(view: &View) -> Vec<DataSlot> {
     let mut slots: Vec<DataSlot> = data::all(view).filter_map(|(id, data)| of(view, id, data)).collect();
-    slots.sort_by_key(|slot| !slot.is_backed_up);
+    // Outer folders come first, unless only the inner one is backed up.
+    let mut claims = Vec::new();
+    for (index, slot) in slots.iter_mut().enumerate() {
+        claims.extend(std::mem::take(&mut slot.sources).into_iter().map(|source| (index, source)));
+    }
+    claims.sort_by_key(|(index, source)| (!slots[*index].is_backed_up, source.location.len()));
     let mut claimed = BTreeSet::new();
-    for slot in &mut slots {
-        slot.sources.retain(|source| claimed.insert((slot.node.clone(), source.location.clone())));
+    for (index, source) in claims {
+        let slot = &mut slots[index];
+        let key = |location: &Path| (slot.app.clone(), slot.node.clone(), location.to_owned());
+        let location = Path::new(&source.location);
+        if !location.ancestors().any(|outer| claimed.contains(&key(outer))) {
+            claimed.insert(key(location));
+            slot.sources.push(source);
+        }
     }
     slots.retain(|slot| !slot.sources.is_empty());
     slots.sort_by(|left, right| left.id.cmp(&right.id));
     slots
+}
+
+/// Whether a location is another one, or a folder above it.
+pub(super) fn contains(outer: &str, inner: &str) -> bool {
+    Path::new(inner).starts_with(outer)
 }
 
 /// Whether a node has failed or has left, and its lease has ended.
@@ -113,10 +176,7 @@ fn of(view: &View, id: &InstanceId, data: &Data) -> Option<DataSlot> {
     let app = App::owning(view, &Ref::new(Kind::Group, &id.group));
     let mut datasets = Vec::from_iter(&data.datasets);
     datasets.retain(|dataset| DataUse::of(view, id, data, &dataset.node, &dataset.location) != DataUse::Orphaned);
-    let is_inside_another = |location: &str| {
-        datasets.iter().any(|outer| outer.location != location && Path::new(location).starts_with(&outer.location))
-    };
-    let sources = datasets.iter().filter(|dataset| !is_inside_another(&dataset.location)).map(|dataset| DataSource {
+    let sources = datasets.iter().map(|dataset| DataSource {
         location: dataset.location.clone(),
         path: path_in_snapshot(&dataset.location, app),
         must_exist: dataset.has_files,

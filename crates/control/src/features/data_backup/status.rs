@@ -82,20 +82,16 @@ impl DataBackupStatus {
 /// The backups of some slots.
 pub fn listing(view: &View, selection: &Selection, now: Time) -> BackupListing {
     let mut backups = Vec::new();
-    for (id, catalog) in &view.data_backups {
-        for repository in
-            catalog.repositories.iter().filter(|repository| selection.contains(id, repository.app.as_ref()))
-        {
-            backups.extend(repository.backups.iter().map(|backup| ListedBackup {
-                instance: id.clone(),
-                repository: repository.address.clone(),
-                backup: backup.clone(),
-            }));
-        }
+    for (id, repository) in selection.repositories(view) {
+        backups.extend(repository.backups.iter().map(|backup| ListedBackup {
+            instance: id.clone(),
+            repository: repository.address.clone(),
+            backup: backup.clone(),
+        }));
     }
     backups.sort_by_key(|listed| (listed.instance.clone(), listed.backup.at));
     let is_selected =
-        |restore: &Restore| restore.parts.iter().any(|part| selection.contains(&part.instance, restore.app.as_ref()));
+        |restore: &Restore| restore.instances.keys().any(|id| selection.contains(id, restore.app.as_ref()));
     let restores = view.restores.iter().filter(|(_, restore)| is_selected(restore));
     BackupListing {
         revision: view.revision,

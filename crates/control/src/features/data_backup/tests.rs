@@ -286,3 +286,25 @@ fn only_the_slot_of_a_lost_node_is_restored_and_never_onto_the_data_of_another()
     assert!(![lost, home(&world, "db-1")].contains(&home(&world, "db-0")));
     assert_eq!(world.view.instances[&id("db-1")].incarnation, neighbour);
 }
+
+#[test]
+fn shared_and_nested_data_is_backed_up_once_and_restored_for_each_of_its_groups() {
+    let groups = "a: {command: [v1], data: [store/sub, own]}, b: {command: [v1], data: [store]}, c: {command: [v1], data: [store]}";
+    // At first only the inner folder has backups of its own.
+    let mut world = running(1, "backups: {}", &groups.replace("data: [store]", "data: [store], backup: false"));
+    hours(&mut world, 1, 10);
+    apply(&mut world, "backups: {}", groups);
+    hours(&mut world, 1, 10);
+    for (group, expected) in [("a", "/srv/own /srv/store"), ("b", "/srv/store"), ("c", "/srv/store")] {
+        let plan = restore::plan(&world.view, &of_group(group)).expect(group);
+        let locations = plan.parts.iter().flat_map(|part| part.contents.keys().map(String::as_str));
+        assert_eq!(Vec::from_iter(locations).join(" "), expected, "{group}");
+        assert_eq!(plan.instances.len(), 3, "{group}");
+        assert!(!listing(&world.view, &of_group(group).selection, world.now).backups.is_empty(), "{group}");
+    }
+
+    apply(&mut world, "backups: {}", &groups.replace("data: [store]", "data: [store], backup: false"));
+    hours(&mut world, 1, 10);
+    let plan = restore::plan(&world.view, &of_group("a")).expect("both have backups");
+    assert!(plan.parts.iter().all(|part| !part.contents.contains_key("/srv/store/sub")), "{plan:?}");
+}

@@ -22,8 +22,8 @@ pub(super) fn of<'a>(
 
 /// Why a slot cannot start on the node that has its data, when it cannot.
 pub(super) fn why_not(view: &View, id: &InstanceId, node: &Name) -> Option<String> {
-    if data_backup::is_being_restored(view, id) {
-        return Some("its data is being restored from a backup".to_owned());
+    if let Some(reason) = data_backup::hold_reason(view, id) {
+        return Some(reason);
     }
     let goal = view.node_goals.get(node).map(|wanted| wanted.goal);
     let state = match goal {

@@ -42,9 +42,10 @@ pub fn downloads(view: &View, selection: &Selection, choice: &BackupChoice) -> R
         return Err(BackupError::NothingSelected);
     }
     let mut chosen = Vec::new();
-    for (id, catalog) in &view.data_backups {
-        let selected = catalog.repositories.iter().filter(|repository| selection.contains(id, repository.app.as_ref()));
-        if let Some((repository, backup)) = choice.among(selected.flat_map(with_backups)) {
+    for of_slot in selection.repositories(view).chunk_by(|left, right| left.0 == right.0) {
+        let id = of_slot[0].0;
+        let backups = of_slot.iter().flat_map(|(_, repository)| with_backups(repository));
+        if let Some((repository, backup)) = choice.among(backups) {
             check_reachable(view, id, &repository.address)?;
             chosen.push(ListedBackup {
                 instance: id.clone(),

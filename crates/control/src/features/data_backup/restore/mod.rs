@@ -13,9 +13,14 @@ pub(super) use progress::{advance, start};
 
 use regrow_model::{InstanceId, View};
 
-/// Whether a restore keeps a slot from starting.
-pub(crate) fn is_being_restored(view: &View, id: &InstanceId) -> bool {
-    view.restores.values().any(|restore| restore.holds_instances() && restore.instances.contains_key(id))
+/// Why a restore keeps a slot from starting, if one does.
+pub(crate) fn hold_reason(view: &View, id: &InstanceId) -> Option<String> {
+    let restore =
+        view.restores.values().find(|restore| restore.holds_instances() && restore.instances.contains_key(id))?;
+    Some(match &restore.problem {
+        Some(problem) => format!("its data is being restored, which keeps failing: {problem}"),
+        None => "its data is being restored from a backup".to_owned(),
+    })
 }
 
 /// Whether a restore of a slot's data has begun, and has not ended.

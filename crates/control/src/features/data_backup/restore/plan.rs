@@ -1,7 +1,7 @@
 //! The plan of a restore: which backup replaces which data, on which node, and which instances stop for it.
 
 use super::super::error::BackupError;
-use super::super::slot::{DataSlot, Selection, is_gone, responds};
+use super::super::slot::{DataSlot, Selection, contains, is_gone, responds};
 use super::choice::{BackupChoice, FoundBackup, candidates, check_reachable};
 use super::copy::Original;
 use crate::features::data;
@@ -9,8 +9,7 @@ use crate::features::data::listing::DataUse;
 use regrow_model::backup::{BackupContent, BackupPlace, DataBackup, Integrity, RestorePart, short_id};
 use regrow_model::{Digest, InstanceId, Name, View};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
-use std::path::Path;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The restore that a user asks for.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -59,7 +58,7 @@ pub fn plan(view: &View, request: &RestoreRequest) -> Result<RestorePlan, Backup
     let original = request.from.as_ref().map(|from| Original::of(view, name, from)).transpose()?;
     let mut slots = request.selection.slots(view);
     if slots.is_empty() {
-        return Err(BackupError::NoData);
+        return Err(request.selection.without_slots(view));
     }
     slots.retain(|slot| !request.lost || is_gone(view, &slot.node));
     if slots.is_empty() {
@@ -83,14 +82,35 @@ pub fn plan(view: &View, request: &RestoreRequest) -> Result<RestorePlan, Backup
         };
         let contents =
             original.as_ref().map_or_else(|| own_contents(backup, slot), |original| original.contents(backup, slot));
+        let lacking = slot.sources.iter().filter(|source| !contents.contains_key(&source.location));
+        for source in lacking.filter(|_| !is_gone(view, &slot.node)) {
+            plan.warnings.push(format!("{} is not in the backup, and stays as it is", source.location));
+        }
         plan.warnings.extend(doubts(slot, (repository, backup), &backups));
         add_part(view, request, slot, (repository, backup), contents, &mut plan)?;
     }
     if plan.parts.is_empty() {
         return Err(BackupError::NoBackup);
     }
+    drop_nested(&mut plan.parts);
     plan.warnings.extend(data_left_behind(view, &plan));
     Ok(plan)
+}
+
+/// A folder is replaced with all that is inside, also with the files that were unpacked there for another slot.
+fn drop_nested(parts: &mut Vec<RestorePart>) {
+    let mut all = Vec::new();
+    for part in parts.iter() {
+        all.extend(part.contents.keys().map(|location| (part.node.clone(), location.clone())));
+    }
+    let mut seen = BTreeSet::new();
+    for RestorePart { node, contents, .. } in parts.iter_mut() {
+        contents.retain(|inner, _| {
+            let is_inside = all.iter().any(|(at, outer)| at == node && outer != inner && contains(outer, inner));
+            !is_inside && seen.insert((node.clone(), inner.clone()))
+        });
+    }
+    parts.retain(|part| !part.contents.is_empty());
 }
 
 /// Data that the slot no longer has stays in the backup.
@@ -136,8 +156,7 @@ fn add_part(
 
 /// The slots that use one of these locations on a node, or a folder above or below it.
 fn users_of(view: &View, node: &Name, locations: &[&String]) -> Vec<InstanceId> {
-    let overlaps =
-        |used: &str| locations.iter().any(|own| Path::new(used).starts_with(own) || Path::new(own).starts_with(used));
+    let overlaps = |used: &str| locations.iter().any(|own| contains(own, used) || contains(used, own));
     let on_node = data::all(view).filter(|(_, data)| data.node == *node);
     let users = on_node.filter(|(id, data)| {
         let mut shared = data.datasets.iter().filter(|dataset| dataset.node == *node && overlaps(&dataset.location));
@@ -207,7 +226,7 @@ fn data_left_behind(view: &View, plan: &RestorePlan) -> Vec<String> {
         let restored = Vec::from_iter(parts.flat_map(|part| part.contents.keys()));
         for dataset in data.datasets.iter().filter(|dataset| dataset.has_files) {
             let is_used = DataUse::of(view, id, data, &dataset.node, &dataset.location) != DataUse::Orphaned;
-            if is_used && !restored.iter().any(|location| Path::new(&dataset.location).starts_with(location)) {
+            if is_used && !restored.iter().any(|location| contains(location, &dataset.location)) {
                 warnings.push(format!("{id} starts without {}, which stays on {node}", dataset.location));
             }
         }

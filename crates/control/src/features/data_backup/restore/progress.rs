@@ -1,7 +1,7 @@
 //! The phases of a restore. Each change of the phase is one transaction, together with its effect on the instances.
 
 use super::super::error::BackupError;
-use super::super::slot::is_gone;
+use super::super::slot::{contains, is_gone};
 use super::plan::{RestoreRequest, plan};
 use crate::features::data;
 use regrow_model::backup::{Restore, RestorePhase, short_id};
@@ -12,7 +12,6 @@ use regrow_model::key::{Change, Record};
 use regrow_model::limits::truncated_output;
 use regrow_model::observed::{Data, Phase};
 use regrow_model::{CauseId, InstanceId, Name, Recorded, Ref, Time, View};
-use std::path::Path;
 
 /// The next work of a restore.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -170,7 +169,7 @@ fn adopt(view: &View, restore: &Restore, id: &InstanceId, node: &Name, now: Time
     // The files have the user of the backup. If the slot has another by now, its next start gives them to that.
     let restored = restore.parts.iter().filter(|part| part.instance == *id).flat_map(|part| &part.contents);
     for (location, content) in restored {
-        for dataset in data.datasets.iter_mut().filter(|dataset| Path::new(&dataset.location).starts_with(location)) {
+        for dataset in data.datasets.iter_mut().filter(|dataset| contains(location, &dataset.location)) {
             dataset.user = content.user.or(dataset.user);
             dataset.began_empty = true;
         }
