@@ -201,8 +201,8 @@ fn compare_names(pair: &Pair) {
             .collect()
     };
     let told: BTreeSet<String> = pages.iter().flat_map(metrics).collect();
-    // The tests of routes compare that guide with a node that has a proxy.
-    let known = &told | &names(&file("docs/guide/routes.md"));
+    // The tests of routes and of backups compare those guides with a node that has them.
+    let known = &told | &names(&(file("docs/guide/routes.md") + &file("docs/guide/backups.md")));
     for page in ["packaging/monitoring/regrow.rules.yml", "packaging/monitoring/regrow-dashboard.json"] {
         let unknown: Vec<String> = names(&file(page)).difference(&known).cloned().collect();
         assert!(unknown.is_empty(), "{page} uses {unknown:?}, which no agent tells");

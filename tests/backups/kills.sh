@@ -9,6 +9,7 @@ own_node 1
 write_app shop 'stop: {signal: WINCH, grace: 8s}'
 deploy
 upload logo.png first
+inside 'ln -s logo.png uploads/link'
 phase() { backup ls --json | jq -er .restores.shop.phase; }
 pause_restic() { # ITS COMMAND
     local pid
@@ -17,9 +18,12 @@ pause_restic() { # ITS COMMAND
     done
     return 1
 }
-kill_during_restic() { # ITS COMMAND
+catch_restic() { # ITS COMMAND
     local end=$((SECONDS + 60))
     until pause_restic "$1"; do [ $SECONDS -lt $end ]; done
+}
+kill_during_restic() { # ITS COMMAND
+    catch_restic "$1"
     stop KILL n1
     soon is 0 count 1 restic
     own_node 1
@@ -27,6 +31,10 @@ kill_during_restic() { # ITS COMMAND
 
 echo "--- during a backup, and during its verification"
 start 1 now regrow backup --app shop now
+catch_restic backup
+# Where restic reads, the kernel follows no link of the app.
+is first cat "/proc/$(pids 1 restic)/cwd/files/uploads/logo.png"
+has 'Too many levels of symbolic links' exits 1 cat "/proc/$(pids 1 restic)/cwd/files/uploads/link"
 kill_during_restic backup
 kill_during_restic restore
 wait "$(<now.pid)"

@@ -3,8 +3,8 @@
 use super::super::diagnostic::Wrongs;
 use super::super::tree::At;
 use super::field;
-use regrow_model::limits::{BACKUP_INTERVAL_MIN, DATA_BACKUPS_KEPT_MAX};
-use regrow_model::spec::{BackupRetention, BackupTarget, Backups, TextOrSecret};
+use regrow_model::limits::BACKUP_INTERVAL_MIN;
+use regrow_model::spec::{BackupTarget, Backups, TextOrSecret};
 
 /// Variables that only a secret may set, because every reader of the cluster sees the spec.
 const SECRET_VARIABLES: [&str; 2] = ["AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"];
@@ -26,7 +26,6 @@ pub(super) fn check(backups: &Backups, at: &At<'_>, wrong: &mut Wrongs) {
     for (name, value) in &backups.environment {
         check_variable(name, value, &at.get("environment").get(name), wrong);
     }
-    check_retention(backups.keep, &at.get("keep"), wrong);
 }
 
 fn check_variable(name: &str, value: &TextOrSecret, at: &At<'_>, wrong: &mut Wrongs) {
@@ -42,16 +41,5 @@ fn check_variable(name: &str, value: &TextOrSecret, at: &At<'_>, wrong: &mut Wro
             wrong.key(at, format!("`{name}` must be a secret"), "run `regrow secret set s3`, and write `{secret: s3}`");
         }
         None => {}
-    }
-}
-
-fn check_retention(keep: BackupRetention, at: &At<'_>, wrong: &mut Wrongs) {
-    let BackupRetention { last, hourly, daily, monthly } = keep;
-    for (key, count, least) in [("last", last, 1), ("hourly", hourly, 0), ("daily", daily, 0), ("monthly", monthly, 0)]
-    {
-        if !(least..=DATA_BACKUPS_KEPT_MAX).contains(&count) {
-            let help = format!("write a number from {least} to {DATA_BACKUPS_KEPT_MAX}");
-            wrong.value(&at.get(key), format!("`{key}` cannot be {count}"), help);
-        }
     }
 }
