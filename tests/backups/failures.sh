@@ -17,6 +17,7 @@ good=$(newest)
 repository=n1/data-backups/repositories/shop-web-0
 RESTIC_PASSWORD=$(regrow backup key 2>/dev/null)
 export RESTIC_PASSWORD
+has_room_again() { [ "$(df --output=avail -m n1/data-backups | tail -n 1)" -ge 90 ]; }
 has_good() {
     rm -rf copy
     backup restore --backup "$good" --to copy && is first cat copy/shop-web-0/files/uploads/logo.png
@@ -37,10 +38,9 @@ echo "--- data that is larger than the disk"
 inside 'head -c 120M /dev/urandom >uploads/video'
 has 'there is no room.*make room' exits 1 backup now
 has 'cannot back up its data' regrow status --app shop
-[ "$(df --output=avail -m n1/data-backups | tail -n 1)" -ge 4 ]
+soon has_room_again
 has_good
 inside 'rm uploads/video'
-mount -o remount,size=400m n1/data-backups
 
 echo "--- flipped bytes in the newest backup"
 touch before

@@ -10,6 +10,7 @@ use regrow_client::credentials::Access;
 use regrow_model::spec::BackupTarget;
 use regrow_node::secrets::Mask;
 use regrow_text::Secret;
+use rustix::process::{Pid, Signal, kill_process};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
 use std::ffi::OsStr;
@@ -17,7 +18,7 @@ use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{self, RecvTimeoutError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 const SOME_FILES_UNREAD: i32 = 3;
 const NO_REPOSITORY: i32 = 10;
@@ -26,6 +27,8 @@ const WRONG_PASSWORD: i32 = 12;
 
 /// restic repeats a failed request for 15 min, with doubling pauses. It is stopped when a pause is this long.
 const RETRY_PAUSE_MAX: Duration = Duration::from_secs(10);
+/// The time that restic gets to remove its lock.
+const STOP_TIME_MAX: Duration = Duration::from_secs(5);
 const ROOM_CHECK_PERIOD: Duration = Duration::from_millis(50);
 /// The last lines of restic's errors that are kept, and the length of each.
 const ERROR_LINES_MAX: usize = 6;
@@ -52,7 +55,7 @@ pub(crate) struct Restic {
     environment: BTreeMap<String, String>,
     /// The values that no message may have.
     secrets: Vec<String>,
-    /// restic is killed when one of these folders has less room.
+    /// restic is stopped when one of these folders has less room.
     watched: Vec<(PathBuf, Reserve)>,
     /// The target's folder, which must exist.
     target: Option<PathBuf>,
@@ -140,7 +143,7 @@ impl Restic {
         let mut child = started.map_err(cannot("run", &self.program))?;
         let output = child.stdout.take().map(BufReader::new);
         let last_line = std::thread::spawn(move || output?.lines().map_while(Result::ok).last());
-        let errors = self.supervise(&mut child).inspect_err(|_| drop(child.kill()));
+        let errors = self.supervise(&mut child).inspect_err(|_| stop(&mut child));
         let status = child.wait().map_err(cannot("wait for", &self.program))?;
         let errors = errors?;
         let has_missed_files = match status.code() {
@@ -155,11 +158,11 @@ impl Restic {
         Ok(Finished { last_line: last_line.join().ok().flatten().unwrap_or_default(), has_missed_files })
     }
 
-    /// Reads its errors until it ends, and returns the last ones. It must be killed after an error.
+    /// Reads its errors until it ends, and returns the last ones. It must be stopped after an error.
     fn supervise(&self, child: &mut Child) -> Result<String, OrderError> {
         let errors = BufReader::new(child.stderr.take().expect("it is piped"));
         let (sender, lines) = mpsc::sync_channel(ERROR_LINES_MAX);
-        std::thread::spawn(move || errors.split(b'\n').map_while(Result::ok).try_for_each(|line| sender.send(line)));
+        std::thread::spawn(move || errors.split(b'\n').map_while(Result::ok).for_each(|line| drop(sender.send(line))));
         let mask = Mask::new(&Vec::from_iter(self.secrets.iter().map(Secret::new)));
         let mut last = VecDeque::new();
         loop {
@@ -233,6 +236,16 @@ pub(crate) fn literal_pattern(path: &str) -> String {
         pattern.push(character);
     }
     pattern
+}
+
+/// Another node would take the lock of a killed restic for a live one.
+fn stop(child: &mut Child) {
+    let _ = kill_process(Pid::from_child(child), Signal::INT);
+    let deadline = Instant::now() + STOP_TIME_MAX;
+    while matches!(child.try_wait(), Ok(None)) && Instant::now() < deadline {
+        std::thread::sleep(ROOM_CHECK_PERIOD);
+    }
+    let _ = child.kill();
 }
 
 /// With `--json`, some errors are objects.

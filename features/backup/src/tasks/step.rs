@@ -76,9 +76,12 @@ async fn take(agent: &Agent, due: &DueStep, parent: Option<String>) -> Result<St
     prepare(agent, due.maintainer(), due.node(), &due.repository, parent.is_some()).await?;
     let at = now();
     let operation = Operation::Take { sources: due.slot.sources.clone(), parent };
-    let outcome = dispatch::operate(agent, due.node(), &due.repository, operation).await?;
+    let outcome = dispatch::operate(agent, due.node(), &due.repository, operation).await;
+    if matches!(outcome, Err(OrderError::Full(_))) {
+        free_unused_room(agent, due).await;
+    }
     // A worker's word counts only for the sizes. The id becomes an argument of restic on a control node.
-    let (id, reported, changed_meanwhile) = match outcome {
+    let (id, reported, changed_meanwhile) = match outcome? {
         Outcome::Taken { id, contents, changed_meanwhile } if is_snapshot_id(&id) => (id, contents, changed_meanwhile),
         _ => return Err(OrderError::Node { node: due.node().clone(), why: "it names no snapshot".to_owned() }),
     };
@@ -98,6 +101,14 @@ async fn take(agent: &Agent, due: &DueStep, parent: Option<String>) -> Result<St
         verification: None,
     };
     Ok(StepResult::Taken(due.repository.clone(), backup))
+}
+
+/// The part that a backup has written before it ran out of room would keep the disk nearly full.
+async fn free_unused_room(agent: &Agent, due: &DueStep) {
+    let operation = Operation::Prune { expired: Vec::new() };
+    if let Err(error) = dispatch::operate(agent, due.maintainer(), &due.repository, operation).await {
+        tracing::warn!("{}: cannot delete the files of its unfinished backup: {error}", due.slot.id);
+    }
 }
 
 async fn verify(agent: &Agent, due: &DueStep, backup: &DataBackup) -> Result<StepResult, OrderError> {

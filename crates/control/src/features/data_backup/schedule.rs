@@ -14,7 +14,7 @@ const FIRST_DELAY: Duration = Duration::from_secs(600);
 /// A backup is late when two are missing, and so much more time has passed.
 const LATE_MARGIN: Duration = Duration::from_secs(600);
 const PRUNE_INTERVAL_MAX: Duration = Duration::from_secs(86_400);
-const RETRY: Backoff = Backoff::secs(60, 900);
+const RETRY: Backoff = Backoff::secs(60, 3_600);
 
 /// The work of all slots.
 #[derive(Debug, Default)]

@@ -10,7 +10,7 @@ use regrow_model::spec::Backups;
 use regrow_model::{InstanceId, Kind, Name, Ref, Standing, Time, View};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Component, Path};
 
 /// A slot with data.
 #[derive(Clone, Debug, PartialEq)]
@@ -176,6 +176,8 @@ fn of(view: &View, id: &InstanceId, data: &Data) -> Option<DataSlot> {
     let app = App::owning(view, &Ref::new(Kind::Group, &id.group));
     let mut datasets = Vec::from_iter(&data.datasets);
     datasets.retain(|dataset| DataUse::of(view, id, data, &dataset.node, &dataset.location) != DataUse::Orphaned);
+    // A worker writes its own datasets, and a restore on another node writes to their locations.
+    datasets.retain(|dataset| !Path::new(&dataset.location).components().any(|part| part == Component::ParentDir));
     let sources = datasets.iter().map(|dataset| DataSource {
         location: dataset.location.clone(),
         path: path_in_snapshot(&dataset.location, app),

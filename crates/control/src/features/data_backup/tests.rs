@@ -308,3 +308,13 @@ fn shared_and_nested_data_is_backed_up_once_and_restored_for_each_of_its_groups(
     let plan = restore::plan(&world.view, &of_group("a")).expect("both have backups");
     assert!(plan.parts.iter().all(|part| !part.contents.contains_key("/srv/store/sub")), "{plan:?}");
 }
+
+#[test]
+fn a_reported_location_cannot_lead_out_of_the_data() {
+    let mut world = running(1, "backups: {}", DB);
+    let mut data = observed::Data::clone(&world.view.data[&id("db-0")]);
+    data.datasets[0].location = "/srv/tables/../../etc".to_owned();
+    world.put(Record::Data(id("db-0"), data));
+    hours(&mut world, 1, 10);
+    assert!(backups(&world).is_empty());
+}
