@@ -14,7 +14,7 @@ upload logo.png first
 backup now
 soon has verified, backup ls
 good=$(newest)
-repository=n1/data-backups/repositories/shop-web-0
+own=n1/data-backups/repositories/shop-web-0
 RESTIC_PASSWORD=$(regrow backup key 2>/dev/null)
 export RESTIC_PASSWORD
 has_room_again() { [ "$(df --output=avail -m n1/data-backups | tail -n 1)" -ge 90 ]; }
@@ -24,9 +24,9 @@ has_good() {
 }
 
 echo "--- a lock of a restic that runs, and then of one that was killed"
-start 1 checker restic -r $repository check --no-cache
-until [ "$(find $repository/locks -type f ! -name '*tmp*')" ]; do
-    kill -0 "$(<checker.pid)" 2>/dev/null || start 1 checker restic -r $repository check --no-cache
+start 1 checker restic -r $own check --no-cache
+until [ "$(find $own/locks -type f ! -name '*tmp*')" ]; do
+    kill -0 "$(<checker.pid)" 2>/dev/null || start 1 checker restic -r $own check --no-cache
 done
 kill -STOP "$(<checker.pid)"
 has 'locked by another restic' exits 1 backup now
@@ -47,7 +47,7 @@ touch before
 inside 'head -c 2M /dev/urandom >uploads/photo'
 backup now
 damaged=$(newest)
-pack=$(find $repository/data -type f -newer before -size +1M)
+pack=$(find $own/data -type f -newer before -size +1M)
 printf 'flipped' | dd of="$pack" bs=1 seek=100000 conv=notrunc status=none
 pids=$(group_pids shop-web)
 has 'is damaged.*no data was changed' exits 1 backup restore --yes

@@ -148,7 +148,7 @@ def agent(data: str, *flags: str) -> Iterator[None]:
 
 def localize(spec: str) -> str:
     """Replaces the spec's outside hosts with the stub, and moves its absolute paths into the current folder."""
-    spec = re.sub(r"(?<=://)(?!127\.0\.0\.1|\$)[\w.-]+(:\d+)?", STUB, spec)
+    spec = re.sub(r"(?<=://)(?<!s3://)(?!127\.0\.0\.1|\$)[\w.-]+(:\d+)?", STUB, spec)
     spec = re.sub(r"(?m)^( *host:) \S+", r"\1 127.0.0.1", spec)
     spec = re.sub(r"(?m)^( *)slack:\n", rf"\g<0>\1  url: http://{STUB}\n", spec)
     spec = re.sub(r"(domain: \w+)\.example\.com", r"\1.test", spec)
