@@ -5,7 +5,7 @@
 use super::repository_files::{FileKind, RepositoryFile, RepositoryFiles, ServeError};
 use crate::client::folder::BackupFolder;
 use crate::order::REPOSITORIES;
-use axum::body::Body;
+use axum::body::{Body, Bytes};
 use axum::extract::{Path, Request, State};
 use axum::http::{HeaderMap, Method, StatusCode, header};
 use axum::response::{IntoResponse, Response};
@@ -45,10 +45,12 @@ pub(crate) fn api(agent: Agent) -> Api {
         .with_state(agent)
 }
 
+/// Reads the empty body before it answers: restic does not repeat this request if the connection closes while it sends.
 async fn create(
     State(agent): State<Agent>,
     Extension(context): Extension<RequestContext>,
     Path(name): Path<String>,
+    _body: Bytes,
 ) -> Result<(), ServeError> {
     match open(&agent, &context, name).await? {
         (repository, Caller::ControlNode) => repository.create().await,
