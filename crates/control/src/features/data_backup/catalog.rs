@@ -37,7 +37,7 @@ pub enum StepResult {
         backup: String,
         /// The result.
         verification: Verification,
-        /// What is wrong, unless it is intact.
+        /// The error message, if the verification failed.
         problem: Option<String>,
     },
     /// These snapshots are deleted.

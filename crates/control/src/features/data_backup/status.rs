@@ -51,7 +51,8 @@ impl DataBackupStatus {
     pub fn summary(&self, now: Time) -> String {
         let ago = |at: Time| format!("{} ago", span(Duration::from_secs(now.since(at).as_secs())));
         let Some((newest, place)) = self.newest.zip(self.place.as_ref()) else {
-            return if self.is_scheduled { "none yet" } else { "off" }.to_owned();
+            let state = if self.is_scheduled { "none yet" } else { "off" };
+            return state.to_owned();
         };
         let verified = self.verified.map_or("none".to_owned(), ago);
         format!("{}, on {place}; last verified: {verified}", ago(newest))
