@@ -51,4 +51,16 @@ mod long {
         needs!(SHOP, DOCKER);
         run("backups/volumes.sh", 1, &["restic"], &[]);
     }
+
+    #[test]
+    fn postgresql_and_mysql_are_dumped_and_loaded() {
+        needs!(SHOP, DOCKER, Package("postgresql"), "mariadbd");
+        run("backups/dumps.sh", 1, &["restic"], &[]);
+    }
+
+    #[test]
+    fn a_command_or_a_stop_makes_a_backup_consistent() {
+        needs!(SHOP);
+        run("backups/consistency.sh", 1, &["restic"], &[]);
+    }
 }

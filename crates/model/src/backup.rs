@@ -85,6 +85,9 @@ pub struct DataBackup {
     /// Files were written meanwhile, so they may not fit together.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub changed_meanwhile: bool,
+    /// The files of this running server were copied in place of a dump, so it may not start from them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub copied_database: Option<DatabaseEngine>,
     /// A user has asked for it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_manual: bool,
@@ -120,6 +123,35 @@ pub struct BackupContent {
     /// See [`crate::data::Dataset::user`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub user: Option<u32>,
+    /// The database servers whose folders are empty in the snapshot, because it has their dumps.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub dumps: Vec<DatabaseFolder>,
+}
+
+/// The data directory of a database server.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DatabaseFolder {
+    /// The server.
+    pub engine: DatabaseEngine,
+    /// Relative to its location. Empty: it is the location itself.
+    pub folder: String,
+}
+
+/// A database server that is backed up by its dump program.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum DatabaseEngine {
+    /// PostgreSQL.
+    Postgres,
+    /// MySQL or MariaDB.
+    Mysql,
+}
+
+/// The instances that must not run during one backup: `/regrow/desired/backup-stop/<id>`. The leader deletes it afterwards.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct BackupStop {
+    /// All slots that use the data.
+    pub instances: BTreeSet<InstanceId>,
 }
 
 /// A test restore.
@@ -135,9 +167,9 @@ pub struct Verification {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Integrity {
-    /// All files were restored, and all SQLite databases pass their check.
+    /// All files were restored, all SQLite databases pass their check, and all dumps were loaded.
     Intact,
-    /// All files were restored, but a database was corrupt already.
+    /// All files were restored, but a database was corrupt already, or its dump cannot be loaded.
     CorruptDatabase,
     /// It cannot be restored completely.
     Damaged,
@@ -242,6 +274,11 @@ impl DataBackup {
         self.contents.values().fold(0, |sum, content| sum.saturating_add(content.bytes))
     }
 
+    /// Whether a database server must load a part of it.
+    pub fn has_dumps(&self) -> bool {
+        self.contents.values().any(|content| !content.dumps.is_empty())
+    }
+
     /// `None`: it was never restored as a test.
     pub fn integrity(&self) -> Option<Integrity> {
         self.verification.map(|verification| verification.integrity)
@@ -276,6 +313,16 @@ impl fmt::Display for BackupPlace {
             BackupPlace::Node(node) => node.fmt(f),
             BackupPlace::Offsite(target) => target.fmt(f),
         }
+    }
+}
+
+/// For people.
+impl fmt::Display for DatabaseEngine {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            DatabaseEngine::Postgres => "PostgreSQL",
+            DatabaseEngine::Mysql => "MySQL",
+        })
     }
 }
 

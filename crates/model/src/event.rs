@@ -156,6 +156,8 @@ pub enum EventKind {
     BackupFailed,
     /// They succeed again.
     BackupRecovered,
+    /// An instance stops for a backup of its data.
+    BackupStop,
     /// A restore of data from a backup has begun or ended.
     DataRestore,
     /// Somebody has uploaded a release, or asked for a retry or the way back.

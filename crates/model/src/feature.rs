@@ -264,7 +264,9 @@ impl Feature {
                 used.into_iter().flatten().collect()
             }
             Record::DesiredDeploy(_, deploy) => Feature::of_deploy(deploy),
-            Record::RecoveryKey(_) | Record::DataBackup(..) | Record::Restore(..) => [Feature::DataBackups].into(),
+            Record::RecoveryKey(_) | Record::DataBackup(..) | Record::BackupStop(..) | Record::Restore(..) => {
+                [Feature::DataBackups].into()
+            }
             Record::DefaultNetwork(_) => [Feature::Sandbox].into(),
             Record::Edition(_) => [Feature::AppSettings].into(),
             Record::DesiredNode(..) => [Feature::NodeGoal].into(),
@@ -336,7 +338,7 @@ impl Feature {
             group.at_most_one.then_some(Feature::AtMostOne),
             group.link_variables().first().map(|_| Feature::LinkVariables),
             (group.app_sandbox.is_some() || !group.shared_with.is_empty()).then_some(Feature::Sandbox),
-            group.backup.map(|_| Feature::DataBackups),
+            group.backup.as_ref().map(|_| Feature::DataBackups),
             group.once.then_some(Feature::Once),
             group.update.canary.map(|_| Feature::Canary),
             group.inline_secrets().next().map(|_| Feature::InlineSecrets),

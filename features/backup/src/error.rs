@@ -2,6 +2,7 @@
 
 use regrow_api::AgentError;
 use regrow_model::Name;
+use regrow_model::backup::DatabaseEngine;
 use regrow_sys::error::reason;
 use serde::{Deserialize, Serialize};
 use std::io;
@@ -39,6 +40,22 @@ pub(crate) enum OrderError {
     MountPoint(String),
     #[error("the unpacked backup beside {0} is gone; run `regrow backup restore` again")]
     NotFetched(String),
+    #[error("its `backup.command` has failed: {0}")]
+    Command(String),
+    #[error("{0}")]
+    Dump(String),
+    #[error("{engine} cannot load its dump: {why}")]
+    Load { engine: DatabaseEngine, why: String },
+    #[error(
+        "no container mounts {location} any more, so none can load its dump of {engine}; restore with `--to FOLDER`"
+    )]
+    NoServer { engine: DatabaseEngine, location: String },
+    #[error("its instances were stopped for {0}, which is the limit; they start again")]
+    StoppedTooLong(String),
+    #[error(
+        "files have changed although their instances were stopped; end the shell, the job or the program that writes them"
+    )]
+    StillWritten,
     #[error("the agent does not run as root, which backups need; or set `backup: false`")]
     NotRoot,
     #[error("there is no restic; install version 0.18 or later on the node, or let it reach conda-forge: {0}")]

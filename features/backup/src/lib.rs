@@ -10,6 +10,7 @@ mod api;
 /// `regrow backup`.
 pub mod cli;
 mod client;
+mod database;
 mod error;
 pub mod helper;
 mod order;

@@ -1,7 +1,10 @@
 //! The orders that the leader gives to a node, and their results. They have secrets, so they have no `Debug`.
 
+use crate::error::OrderError;
 use regrow_control::features::data_backup::DataSource;
-use regrow_model::backup::BackupContent;
+use regrow_control::features::data_backup::method::{NeededImage, Preparation};
+use regrow_control::features::group::one_off::OneOff;
+use regrow_model::backup::{BackupContent, DatabaseEngine};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -16,11 +19,16 @@ pub(crate) type DataPaths = BTreeMap<String, PathBuf>;
 /// The folders, files and volumes of a backup, by location.
 pub(crate) type Contents = BTreeMap<String, BackupContent>;
 
+/// Seconds and nanoseconds, as a node's kernel writes them on files.
+pub(crate) type FileTime = (i64, i64);
+
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub(crate) enum Order {
     /// Work on a repository.
     Restic(RepositoryAccess, Operation),
+    /// Gets images onto the node.
+    Pull(Vec<NeededImage>),
     /// Renames each location by appending `suffix`, and moves the files of [`Operation::Fetch`] to its place.
     Replace { contents: Contents, suffix: String },
     /// Removes the remains of [`Operation::Fetch`].
@@ -33,13 +41,35 @@ pub(crate) enum Operation {
     /// Creates the repository unless it must exist, and lets a worker's password open it.
     Prepare { must_exist: bool, worker_password: Option<String> },
     /// `parent`: the snapshot whose unchanged files are not read again.
-    Take { sources: Vec<DataSource>, parent: Option<String> },
-    /// Restores a snapshot into a scratch folder, and checks its databases.
-    Verify { backup: String, bytes: u64 },
+    Take { sources: Vec<DataSource>, parent: Option<String>, mode: CopyMode },
+    /// Restores a snapshot into a scratch folder, and checks its databases. One of the containers loads each dump.
+    Verify { backup: String, contents: Contents, containers: Vec<OneOff> },
     /// Deletes snapshots, and the data that only they have.
     Prune { expired: Vec<String> },
     /// Unpacks each location beside the present one. `suffix`: that of the [`Order::Replace`] that follows.
-    Fetch { backup: String, contents: Contents, suffix: String },
+    Fetch { backup: String, contents: Contents, suffix: String, containers: Vec<OneOff>, mode: FetchMode },
+}
+
+/// How a snapshot is made.
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum CopyMode {
+    /// It is consistent although the instances run: after the preparation, and with SQLite's own copies.
+    Live(Preparation),
+    /// It has the files as they are, in one of the two passes around a stop. The second pass has the start of the first.
+    Plain { first_pass: Option<FileTime> },
+}
+
+/// What a fetch does with the files of an earlier one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum FetchMode {
+    /// It removes them.
+    Fresh,
+    /// It updates those whose size or time differs.
+    UpdateByTime,
+    /// It reads all, and updates those whose content differs.
+    UpdateByContent,
 }
 
 /// A repository with its credentials.
@@ -68,13 +98,30 @@ pub(crate) enum RepositoryServer {
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Outcome {
     Done,
-    Taken {
-        id: String,
-        contents: Contents,
-        changed_meanwhile: bool,
-    },
-    /// The files were restored, but SQLite finds this one corrupt.
+    Taken(TakenSnapshot),
+    /// All content matches its hashes, but there was no room to restore it.
+    OnlyRead,
+    /// The files were restored, but a database in them is unusable. It says why, and what to do.
     CorruptDatabase(String),
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct TakenSnapshot {
+    pub(crate) id: String,
+    pub(crate) contents: Contents,
+    pub(crate) began: FileTime,
+    pub(crate) changed_meanwhile: bool,
+    /// A file has changed since the first pass, and its time of modification does not show that.
+    pub(crate) has_backdated_files: bool,
+    pub(crate) undumped: Option<Undumped>,
+}
+
+/// A database server whose files are in a snapshot.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Undumped {
+    pub(crate) engine: DatabaseEngine,
+    /// `None`: it is in no running container, so there was no attempt.
+    pub(crate) failure: Option<OrderError>,
 }
 
 impl Order {
@@ -87,9 +134,8 @@ impl Order {
             Order::Restic(_, Operation::Fetch { contents, .. })
             | Order::Replace { contents, .. }
             | Order::Discard { contents } => contents.keys().collect(),
-            Order::Restic(_, Operation::Prepare { .. } | Operation::Verify { .. } | Operation::Prune { .. }) => {
-                Vec::new()
-            }
+            Order::Restic(_, Operation::Prepare { .. } | Operation::Verify { .. } | Operation::Prune { .. })
+            | Order::Pull(_) => Vec::new(),
         }
     }
 }

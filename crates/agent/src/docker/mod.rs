@@ -33,6 +33,13 @@ pub(super) async fn login(secrets: &Secrets, registry: Option<&Registry>) -> Res
     Ok(Some(Login { user: user.clone(), password }))
 }
 
+impl Agent {
+    /// Gets an image onto this node before an instance needs it. `image`: its pinned name; `name`: as the spec has it.
+    pub async fn pull_image(&self, image: &str, name: &str, registry: Option<&Registry>) -> Result<(), WorldError> {
+        self.world.containers().pull(image, name, login(&self.secrets, registry)).await
+    }
+}
+
 impl DockerApi {
     /// The agent that a request is forwarded to, and the path there; `None`: it is for this node.
     async fn forward(&self, at: &Addressee, route: &str) -> Result<Option<(Client, String)>, AgentError> {

@@ -113,6 +113,7 @@ impl Scope {
             | Key::DesiredTemplate(_)
             | Key::DesiredRoute(_)
             | Key::DesiredJob(_)
+            | Key::BackupStop(_)
             | Key::Restore(_)
             | Key::Secret(_) => Scope::Everything,
         }

@@ -45,6 +45,36 @@ pub struct BackupRetention {
     pub monthly: u32,
 }
 
+/// `backup` of a group.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(untagged, expecting = "`backup` must be true, false, `stop`, `files` or `{command: [PROGRAM, ARGUMENT]}`")]
+pub enum GroupBackup {
+    /// Whether its data is backed up. PostgreSQL and MySQL in containers are dumped, and all other files are copied.
+    Enabled(bool),
+    /// Its data is backed up without a dump.
+    Copy(FileCopy),
+    /// Its data is backed up after a command.
+    Command(BackupCommand),
+}
+
+/// The state of an instance while its files are copied.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum FileCopy {
+    /// It keeps running.
+    Files,
+    /// It is stopped for the last changes.
+    Stop,
+}
+
+/// A command that makes a program write its data to the disk.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct BackupCommand {
+    /// Program and arguments, as they are. It runs like `regrow shell --in INSTANCE`, and must exit with 0.
+    pub command: Vec<String>,
+}
+
 /// The parts of [`Backups::to`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BackupTarget<'a> {
@@ -77,6 +107,13 @@ impl Default for Backups {
 impl Default for BackupRetention {
     fn default() -> BackupRetention {
         BackupRetention { last: 6, hourly: 24, daily: 14, monthly: 6 }
+    }
+}
+
+impl GroupBackup {
+    /// Whether the group gets regular backups.
+    pub fn is_enabled(&self) -> bool {
+        *self != GroupBackup::Enabled(false)
     }
 }
 

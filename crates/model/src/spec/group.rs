@@ -41,9 +41,9 @@ pub struct Group {
     /// those of `command`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub data: Vec<String>,
-    /// Whether its data is backed up. Default: true in edition 2, and if the cluster's spec has `backups`.
+    /// Whether and how its data is backed up. Default: true in edition 2, and if the cluster's spec has `backups`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub backup: Option<bool>,
+    pub backup: Option<super::GroupBackup>,
     /// What runs them: `process`, which is the default, or `docker`. With `ec2` it is a group of machines, with other keys.
     #[serde(default)]
     pub provider: Provider,

@@ -50,7 +50,7 @@ mod volume;
 pub use crate::workload::Provider;
 pub use access::{Access, AppAccess, DeviceClient, Ldap, LdapBind, Oidc, is_loopback_url};
 pub use app_build::{BuildPlace, Builder, ImageBuild, ImageSource, PackageSpec, Runtimes};
-pub use backups::{BackupRetention, BackupTarget, Backups};
+pub use backups::{BackupCommand, BackupRetention, BackupTarget, Backups, FileCopy, GroupBackup};
 pub use build::{Build, Download, Sandbox, Tool, ToolSource, build_order, inner_path};
 pub use canary::{Canary, Share};
 pub use chat::{Chat, ChatChannel, ChatJob, ChatUser, DIRECT_MESSAGES, SlackApp};

@@ -34,7 +34,9 @@ fn row(ListedBackup { instance, repository, backup }: &ListedBackup) -> Vec<Stri
     let marks = [
         integrity,
         backup.is_manual.then_some("manual"),
-        backup.changed_meanwhile.then_some("files changed meanwhile"),
+        backup.has_dumps().then_some("dump"),
+        backup.copied_database.map(|_| "files of a running database"),
+        backup.changed_meanwhile.then_some("files changed meanwhile").filter(|_| backup.copied_database.is_none()),
         (!backup.precedes_loss.is_empty()).then_some("last before data shrank or moved"),
     ];
     let marks = Vec::from_iter(marks.into_iter().flatten());

@@ -113,6 +113,9 @@ fn described(plan: &RestorePlan, now: Time) -> String {
         for (location, content) in &part.contents {
             let files = counted(content.files as usize, "file");
             text += &format!("  {}: {files}, {}\n", plain(location), size(content.bytes));
+            for dump in &content.dumps {
+                text += &format!("    A separate {} loads its dump first, on {node}.\n", dump.engine);
+            }
         }
         text += &match plan.lost.get(id) {
             Some(lost) => format!("  It moves to {node}. If {lost} returns, the data there is kept, and not used.\n"),

@@ -3,12 +3,18 @@
 use super::folder::BackupFolder;
 use super::restic::Restic;
 use super::staging::Staging;
+use crate::database::DUMPS;
+use crate::database::dump::{self, Dumps};
+use crate::database::load::{Unpacked, load_all};
 use crate::error::{OrderError, cannot};
 use crate::helper::{self, HelperInput};
-use crate::order::{DataPaths, Operation, Order, Outcome};
+use crate::order::{Contents, CopyMode, DataPaths, Operation, Order, Outcome, RepositoryAccess, TakenSnapshot};
 use regrow_agent::{Agent, OWN_PROGRAM};
+use regrow_control::features::group::one_off::OneOff;
 use regrow_model::observed::WorldError;
 use regrow_node::{blocking, program};
+use std::collections::BTreeMap;
+use std::path::Path;
 use std::time::Duration;
 use tokio::sync::Mutex;
 
@@ -24,12 +30,13 @@ pub(crate) async fn carry_out(agent: &Agent, order: Order) -> Result<Outcome, Or
     }
     let paths = data_paths(agent, &order).await?;
     match order {
-        Order::Restic(access, operation) => {
-            let scratch = BackupFolder::of(agent).scratch()?;
-            let restic = Restic::new(agent, &access, &scratch).await?;
-            tracing::debug!("running restic on the repository {}", access.name);
-            let host = agent.node.clone();
-            run_helper(&HelperInput { restic, operation, paths, host, scratch: scratch.path().to_owned() }).await
+        Order::Restic(access, operation) => operate(agent, &access, operation, paths).await,
+        Order::Pull(images) => {
+            for image in images {
+                let pulled = agent.pull_image(&image.pinned, &image.name, image.registry.as_ref()).await;
+                pulled.map_err(|error| OrderError::Agent(format!("node/{}: {error}", agent.node)))?;
+            }
+            Ok(Outcome::Done)
         }
         Order::Replace { contents, suffix } => {
             rename(move || {
@@ -50,13 +57,74 @@ pub(crate) async fn carry_out(agent: &Agent, order: Order) -> Result<Outcome, Or
     }
 }
 
+/// The helper runs restic. The containers for dumps, before and after it, are the agent's.
+async fn operate(
+    agent: &Agent,
+    access: &RepositoryAccess,
+    operation: Operation,
+    paths: DataPaths,
+) -> Result<Outcome, OrderError> {
+    let scratch = BackupFolder::of(agent).scratch()?;
+    let restic = Restic::new(agent, access, &scratch).await?;
+    let Dumps { files: dumps, undumped } = match &operation {
+        Operation::Take { mode: CopyMode::Live(preparation), .. } => {
+            dump::prepare(agent, preparation, &paths, scratch.path()).await?
+        }
+        _ => Dumps::default(),
+    };
+    tracing::debug!("running restic on the repository {}", access.name);
+    let host = agent.node.clone();
+    let input = HelperInput { restic, operation, paths, dumps, host, scratch: scratch.path().to_owned() };
+    let outcome = run_helper(&input).await?;
+    match (input.operation, outcome) {
+        (Operation::Take { .. }, Outcome::Taken(taken)) => Ok(Outcome::Taken(TakenSnapshot { undumped, ..taken })),
+        (Operation::Verify { contents, containers, .. }, Outcome::Done) => {
+            verify_dumps(agent, &containers, contents, scratch.path()).await
+        }
+        (Operation::Fetch { contents, suffix, containers, .. }, _) => {
+            let mut stagings = Vec::new();
+            let mut unpacked = BTreeMap::new();
+            for (location, content) in contents {
+                let staging = Staging::beside(&input.paths[&location], &content);
+                unpacked.insert(
+                    location,
+                    Unpacked { files: staging.files(), dumps: staging.dumps(), databases: content.dumps },
+                );
+                stagings.push(staging);
+            }
+            load_all(agent, &containers, &unpacked, scratch.path()).await?;
+            rename(move || stagings.iter().try_for_each(|staging| staging.mark_fetched(&suffix))).await
+        }
+        (_, outcome) => Ok(outcome),
+    }
+}
+
+async fn verify_dumps(
+    agent: &Agent,
+    containers: &[OneOff],
+    contents: Contents,
+    scratch: &Path,
+) -> Result<Outcome, OrderError> {
+    let restored = scratch.join(helper::RESTORED);
+    let unpacked = contents.into_iter().map(|(location, content)| {
+        let dumps = restored.join(DUMPS).join(&content.path);
+        (location, Unpacked { files: restored.join(&content.path), dumps, databases: content.dumps })
+    });
+    match load_all(agent, containers, &unpacked.collect(), scratch).await {
+        Err(error @ OrderError::Load { .. }) => {
+            Ok(Outcome::CorruptDatabase(format!("{error}; `backup: stop` copies its files instead")))
+        }
+        loaded => loaded.map(|()| Outcome::Done),
+    }
+}
+
 async fn data_paths(agent: &Agent, order: &Order) -> Result<DataPaths, OrderError> {
     let data = agent.world.data();
     let mut paths = DataPaths::new();
     for location in order.locations() {
         let path = match order {
             Order::Restic(_, Operation::Fetch { .. }) => data.path_for_restore(location).await,
-            Order::Restic(..) | Order::Replace { .. } | Order::Discard { .. } => data.real_path(location).await,
+            _ => data.real_path(location).await,
         };
         let unseen = |error: WorldError| OrderError::System { action: format!("find {location}"), why: error.text };
         paths.insert(location.clone(), path.map_err(unseen)?);

@@ -19,6 +19,8 @@ use std::path::{Path, PathBuf};
 const FILES: &str = "files";
 const FETCHED: &str = "fetched";
 const SET_ASIDE: &str = "set-aside";
+/// Among the unpacked files: the dumps of database servers.
+pub(crate) const UNPACKED_DUMPS: &str = ".regrow-dumps";
 
 pub(crate) struct Staging {
     /// The folder that has the location.
@@ -44,6 +46,15 @@ impl Staging {
         &self.parent
     }
 
+    /// The unpacked location.
+    pub(crate) fn files(&self) -> PathBuf {
+        self.path().join(FILES).join(&self.name_in_backup)
+    }
+
+    pub(crate) fn dumps(&self) -> PathBuf {
+        self.path().join(FILES).join(UNPACKED_DUMPS)
+    }
+
     /// The names to unpack. A file has SQLite's journals with it, if the backup could not copy it through SQLite.
     pub(crate) fn names_in_backup(&self) -> impl Iterator<Item = String> {
         with_journals(&self.name_in_backup)
@@ -63,6 +74,13 @@ impl Staging {
             DirBuilder::new().mode(0o700).create(self.open()?.path().join(FILES))
         };
         created().map_err(cannot("create", self.path()))?;
+        Ok(self.path().join(FILES))
+    }
+
+    /// Returns the folder with the files that this restore has fetched, which then count as incomplete.
+    pub(crate) fn reopen(&self, suffix: &str) -> Result<PathBuf, OrderError> {
+        self.check_fetched(suffix)?;
+        self.open().and_then(|own| fs::remove_file(own.path().join(FETCHED))).map_err(cannot("open", self.path()))?;
         Ok(self.path().join(FILES))
     }
 
@@ -171,7 +189,8 @@ mod tests {
         for done in 0..=steps.len() {
             let folder = tempfile::tempdir()?;
             let top = folder.path().canonicalize()?;
-            let content = BackupContent { path: "files/db".to_owned(), files: 1, bytes: 3, user: None };
+            let content =
+                BackupContent { path: "files/db".to_owned(), files: 1, bytes: 3, user: None, dumps: Vec::new() };
             let staging = Staging::beside(&top.join("db"), &content);
             let files = staging.create().expect("it is new");
             for (path, text) in [(&top, "old"), (&files, "new")] {

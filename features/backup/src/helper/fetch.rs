@@ -2,12 +2,14 @@
 
 use crate::client::restic::{Restic, literal_pattern};
 use crate::client::room::Reserve;
-use crate::client::staging::Staging;
+use crate::client::staging::{Staging, UNPACKED_DUMPS};
+use crate::database::DUMPS;
 use crate::error::{OrderError, cannot};
-use crate::order::{Contents, DataPaths, Outcome};
+use crate::order::{Contents, DataPaths, FetchMode, Outcome};
 use regrow_node::data::MARKER_ATTRIBUTE;
 use regrow_node::sandbox::DataTree;
-use std::os::unix::fs::MetadataExt;
+use std::fs::{self, Permissions};
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::Path;
 
 /// See [`crate::order::Operation::Fetch`].
@@ -18,12 +20,21 @@ pub(super) fn fetch(
     contents: &Contents,
     paths: &DataPaths,
     suffix: &str,
+    mode: FetchMode,
 ) -> Result<Outcome, OrderError> {
     restic.use_reserve();
     for (number, (location, content)) in contents.iter().enumerate() {
         let staging = Staging::beside(&paths[location], content);
-        let files = staging.create()?;
-        Reserve::Working.check(staging.parent(), content.bytes)?;
+        // The location can be newer than the first pass.
+        let earlier = if mode == FetchMode::Fresh { None } else { staging.reopen(suffix).ok() };
+        let files = match earlier {
+            Some(files) => files,
+            None => {
+                let files = staging.create()?;
+                Reserve::Working.check(staging.parent(), content.bytes)?;
+                files
+            }
+        };
         restic.watch(staging.parent(), Reserve::Working);
         // The mount stays the same folder, whatever an app renames above it.
         let target = tree.add(&files, number.to_string()).map_err(cannot("mount", &files))?;
@@ -31,13 +42,25 @@ pub(super) fn fetch(
             return Err(OrderError::NotFetched(location.clone()));
         }
         let folder_in_backup = Path::new(&content.path).parent().unwrap_or(Path::new(""));
-        let mut command = restic.command(["restore", "--no-lock", "--quiet", "--sparse"]);
+        let mut command = restic.command(["restore", "--no-lock", "--quiet"]);
+        command.args(match mode {
+            FetchMode::Fresh => ["--sparse"].as_slice(),
+            FetchMode::UpdateByTime => &["--delete", "--overwrite=if-changed"],
+            FetchMode::UpdateByContent => &["--delete", "--overwrite=always"],
+        });
         command.arg(format!("{backup}:/{}", folder_in_backup.display()));
         command.args(staging.names_in_backup().map(|name| format!("--include=/{}", literal_pattern(&name))));
         // With its old marker, the data would be refused as an outdated copy.
         command.args(["--exclude-xattr", MARKER_ATTRIBUTE, "--target"]).arg(&target);
         restic.run(&mut command)?;
-        staging.mark_fetched(suffix)?;
+        if !content.dumps.is_empty() {
+            let dumps = format!("{backup}:/{DUMPS}/{}", content.path);
+            let mut command = restic.command(["restore", "--no-lock", "--quiet", &dumps, "--target"]);
+            restic.run(command.arg(target.join(UNPACKED_DUMPS)))?;
+            // A server's user reads it, and restic creates its target for root alone.
+            let readable = Permissions::from_mode(0o755);
+            fs::set_permissions(target.join(UNPACKED_DUMPS), readable).map_err(cannot("prepare", staging.dumps()))?;
+        }
     }
     Ok(Outcome::Done)
 }

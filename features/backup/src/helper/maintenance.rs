@@ -1,11 +1,11 @@
 //! Creates, verifies and prunes a repository.
 
-use super::scan;
 use super::sqlite::{self, SqliteError};
+use super::{RESTORED, scan};
 use crate::client::restic::Restic;
 use crate::client::room::Reserve;
 use crate::error::{OrderError, cannot};
-use crate::order::Outcome;
+use crate::order::{Contents, Outcome};
 use regrow_node::sandbox::DataTree;
 use std::fs;
 use std::path::Path;
@@ -45,15 +45,16 @@ pub(super) fn verify(
     tree: &DataTree,
     scratch: &Path,
     backup: &str,
-    bytes: u64,
+    contents: &Contents,
 ) -> Result<Outcome, OrderError> {
+    let bytes = contents.values().fold(0, |sum: u64, content| sum.saturating_add(content.bytes));
     if Reserve::Storage.check(scratch, bytes).is_err() {
         // Without room for the files, all their content is still read, decrypted and compared with its hashes.
         restic.run_without_output(&mut restic.command(["dump", "--no-lock", "--no-cache", backup, "/"]))?;
-        return Ok(Outcome::Done);
+        return Ok(Outcome::OnlyRead);
     }
-    let on_disk = scratch.join("restored");
-    let restored = fs::create_dir(&on_disk).and_then(|()| tree.add(&on_disk, "restored"));
+    let on_disk = scratch.join(RESTORED);
+    let restored = fs::create_dir(&on_disk).and_then(|()| tree.add(&on_disk, RESTORED));
     let restored = restored.map_err(cannot("prepare", &on_disk))?;
     let mut command = restic.command(["restore", "--no-lock", "--no-cache", "--quiet", "--verify", backup]);
     // The scratch folder's file system may have no extended attributes.
@@ -61,7 +62,9 @@ pub(super) fn verify(
     for (database, metadata) in scan::inventory(&restored).map_err(cannot("read", &on_disk))?.databases {
         if let Err(SqliteError::Corrupt(why)) = sqlite::check(tree, &database, &metadata) {
             let path = database.strip_prefix(&restored).unwrap_or(&database);
-            return Ok(Outcome::CorruptDatabase(format!("{}: {}", path.display(), why.replace('\n', " "))));
+            let why = format!("{}: {}", path.display(), why.replace('\n', " "));
+            let problem = format!("a SQLite database is corrupt; repair it, or restore an earlier backup: {why}");
+            return Ok(Outcome::CorruptDatabase(problem));
         }
     }
     Ok(Outcome::Done)

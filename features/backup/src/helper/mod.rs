@@ -9,6 +9,7 @@ mod sqlite;
 mod take;
 
 use crate::client::restic::Restic;
+use crate::database::dump::DumpFile;
 use crate::error::{OrderError, cannot};
 use crate::order::{DataPaths, Operation, Outcome};
 use regrow_model::Name;
@@ -24,6 +25,9 @@ use std::process::ExitCode;
 /// Its first argument.
 pub const COMMAND: &str = "backup-helper";
 
+/// The files of a test restore, in its scratch folder.
+pub(crate) const RESTORED: &str = "restored";
+
 /// Instances get the CPU first.
 const NICENESS: i32 = 10;
 /// When memory runs out, a backup is killed before any instance.
@@ -34,6 +38,7 @@ pub(crate) struct HelperInput {
     pub(crate) restic: Restic,
     pub(crate) operation: Operation,
     pub(crate) paths: DataPaths,
+    pub(crate) dumps: Vec<DumpFile>,
     /// This node.
     pub(crate) host: Name,
     pub(crate) scratch: PathBuf,
@@ -56,7 +61,7 @@ fn respond<T: serde::de::DeserializeOwned, R: Serialize>(work: fn(T) -> R) -> io
 }
 
 fn carry_out(input: HelperInput) -> Result<Outcome, OrderError> {
-    let HelperInput { mut restic, operation, paths, host, scratch } = input;
+    let HelperInput { mut restic, operation, paths, dumps, host, scratch } = input;
     // Both are a courtesy, and a container may forbid them.
     let _ = rustix::process::nice(NICENESS);
     let _ = std::fs::write("/proc/self/oom_score_adj", OOM_SCORE_ADJUSTMENT);
@@ -67,13 +72,17 @@ fn carry_out(input: HelperInput) -> Result<Outcome, OrderError> {
         Operation::Prepare { must_exist, worker_password } => {
             maintenance::prepare(&restic, &scratch, must_exist, worker_password.as_deref())
         }
-        Operation::Take { sources, parent } => {
-            take::Snapshot::new(&tree, &scratch)?.take(&restic, &sources, &paths, &host, parent.as_deref())
-        }
-        Operation::Verify { backup, bytes } => maintenance::verify(&restic, &tree, &scratch, &backup, bytes),
+        Operation::Take { sources, parent, mode } => take::Snapshot::new(&tree, &scratch, &mode, &dumps)?.take(
+            &restic,
+            &sources,
+            &paths,
+            &host,
+            parent.as_deref(),
+        ),
+        Operation::Verify { backup, contents, .. } => maintenance::verify(&restic, &tree, &scratch, &backup, &contents),
         Operation::Prune { expired } => maintenance::prune(&mut restic, &expired),
-        Operation::Fetch { backup, contents, suffix } => {
-            fetch::fetch(&mut restic, &tree, &backup, &contents, &paths, &suffix)
+        Operation::Fetch { backup, contents, suffix, mode, .. } => {
+            fetch::fetch(&mut restic, &tree, &backup, &contents, &paths, &suffix, mode)
         }
     }
 }

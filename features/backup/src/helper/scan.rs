@@ -1,6 +1,7 @@
 //! Counts the files of some data, and finds its SQLite databases. The paths must be in a `DataTree`, which follows no link.
 
 use crate::client::staging::with_journals;
+use crate::order::FileTime;
 use regrow_sys::file::if_exists;
 use rustix::fs::{Mode, OFlags};
 use std::collections::BTreeSet;
@@ -12,9 +13,6 @@ use std::path::{Path, PathBuf};
 /// Source: sqlite.org/fileformat.html, 1.2 and 1.3.
 const SQLITE_HEADER: &[u8; 16] = b"SQLite format 3\0";
 const SQLITE_PAGE_BYTES_MIN: u64 = 512;
-
-/// Seconds and nanoseconds, as the kernel writes them on files.
-pub(super) type FileTime = (i64, i64);
 
 #[derive(Default)]
 pub(super) struct Inventory {
@@ -50,6 +48,16 @@ pub(super) fn has_changed(top: &Path, since: FileTime, copied: &[String]) -> io:
         has_changed |= (metadata.ctime(), metadata.ctime_nsec()) >= since && !ignored.contains(&path);
     })?;
     Ok(has_changed)
+}
+
+/// Whether a file has changed at this time or later, and claims an earlier modification, as after `mv` or `cp -p`.
+pub(super) fn has_backdated_files(top: &Path, since: FileTime) -> io::Result<bool> {
+    let mut found = false;
+    for_each_entry(top, |_, metadata| {
+        let has_changed = (metadata.ctime(), metadata.ctime_nsec()) >= since;
+        found |= metadata.is_file() && has_changed && (metadata.mtime(), metadata.mtime_nsec()) < since;
+    })?;
+    Ok(found)
 }
 
 /// The present time by the clock of the files, which lags behind the exact one.

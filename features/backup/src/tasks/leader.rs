@@ -1,9 +1,11 @@
 //! The leader's loop: it starts the steps and the restores that are due, and keeps them apart.
 
 use super::{restore, step};
+use crate::client::access;
 use regrow_agent::task::TaskSet;
 use regrow_agent::{Agent, Ticker};
 use regrow_api::AgentError;
+use regrow_control::features::data_backup::Request;
 use regrow_control::features::data_backup::schedule::{self, Schedule};
 use regrow_model::backup::Restore;
 use regrow_model::view::TableVersion;
@@ -54,6 +56,7 @@ impl Running {
         // Before the plan, which then has the results of all that have ended.
         self.steps.retain(|_, (_, task)| !task.is_finished());
         self.restores.retain(|_, (_, task)| !task.is_finished());
+        self.resume_abandoned(agent).await?;
         let look = |view: &View| (inputs(view), view.data.is_empty() && view.restores.is_empty());
         let (inputs, is_idle) = agent.inspect(move |reconciler| look(reconciler.view())).await?;
         if is_idle {
@@ -65,6 +68,18 @@ impl Running {
         self.start_restores(agent, restores);
         self.start_steps(agent, schedule).await;
         Ok((inputs, wait))
+    }
+
+    /// Lets the instances start that a cancelled step or an earlier leader has stopped.
+    async fn resume_abandoned(&self, agent: &Agent) -> Result<(), AgentError> {
+        let stopped =
+            agent.inspect(|reconciler| Vec::from_iter(reconciler.view().backup_stops.keys().cloned())).await?;
+        for slot in stopped.into_iter().filter(|slot| !self.steps.contains_key(slot)) {
+            if let Err(error) = access::record(agent, Request::Resume(slot.clone())).await {
+                tracing::debug!("{slot}: cannot end the stop for its backup: {error}");
+            }
+        }
+        Ok(())
     }
 
     fn start_restores(&mut self, agent: &Agent, restores: Vec<(Name, Restore)>) {

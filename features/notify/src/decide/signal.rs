@@ -58,7 +58,7 @@ fn topic(kind: EventKind) -> Option<Topic> {
         AgentStarted | MemberJoined | MemberLeft | MemberReturned | NodeDraining | NodeReady | StoreMembers
         | MoveAsked | Applied | Removed | Scaled | ReplaceAsked | Paused | Resumed | Halted | Assigned | Started
         | Adopted | Hooked | BackingOff | Registered | Deregistered | Passing | Draining | Stopping | Stopped
-        | RolloutStarted | RolloutDone | Installed | Loaded | Pulled | DockerReady | BackupRecovered
+        | RolloutStarted | RolloutDone | Installed | Loaded | Pulled | DockerReady | BackupRecovered | BackupStop
         | DeployStarted | FetchRecovered | DriftEnded | SecretSet | KeyRotated | Launched | LaunchRefused
         | MachineNotice | Terminated | CloudRecovered | Claimed | Released | NodeRecovered | ProxyReady
         | NetworkChanged | CertificateIssued | Canary | DeployAsked | DataRestore | Unknown => None,

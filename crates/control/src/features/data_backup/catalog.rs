@@ -30,7 +30,14 @@ pub struct StepReport {
 #[derive(Clone, Debug, PartialEq)]
 pub enum StepResult {
     /// A repository has a new backup.
-    Taken(RepositoryAddress, DataBackup),
+    Taken {
+        /// The repository.
+        repository: RepositoryAddress,
+        /// The backup.
+        backup: DataBackup,
+        /// Why it is only a copy of the files, if its dump or its stop has failed.
+        problem: Option<String>,
+    },
     /// A test restore has come to its end.
     Verified {
         /// The id of the backup.
@@ -46,6 +53,34 @@ pub enum StepResult {
     Damaged(RepositoryAddress, String),
     /// It has failed, for this reason.
     Failed(String),
+}
+
+/// A snapshot that is no backup.
+#[derive(Clone, Debug, PartialEq)]
+pub struct TemporarySnapshot {
+    /// The slot.
+    pub instance: InstanceId,
+    /// Its app.
+    pub app: Option<Name>,
+    /// The repository that has it.
+    pub repository: RepositoryAddress,
+    /// restic's id.
+    pub id: String,
+}
+
+impl TemporarySnapshot {
+    pub(super) fn expire(&self, view: &View) -> Record {
+        let mut catalog = view.data_backups.get(&self.instance).map(|known| (**known).clone()).unwrap_or_default();
+        list_repository(&mut catalog, &self.repository, self.app.as_ref());
+        for repository in catalog.repositories.iter_mut().filter(|repository| repository.address == self.repository) {
+            // A worker could name one of its backups, to have that deleted.
+            let is_backup = repository.backups.iter().any(|backup| backup.id == self.id);
+            if !is_backup && !repository.expired.contains(&self.id) {
+                repository.expired.push(self.id.clone());
+            }
+        }
+        Record::DataBackup(self.instance.clone(), catalog)
+    }
 }
 
 impl StepReport {
@@ -65,10 +100,10 @@ impl StepReport {
     /// Returns the problem, if there is one.
     fn apply(&self, view: &View, catalog: &mut BackupCatalog, now: Time) -> Option<&String> {
         match &self.result {
-            StepResult::Taken(address, backup) => {
-                self.add(catalog, address, backup);
+            StepResult::Taken { repository, backup, problem } => {
+                self.add(catalog, repository, backup);
                 self.expire(view, catalog);
-                None
+                problem.as_ref()
             }
             StepResult::Verified { backup: id, verification, problem } => {
                 for repository in &mut catalog.repositories {
@@ -97,15 +132,7 @@ impl StepReport {
     }
 
     fn add(&self, catalog: &mut BackupCatalog, address: &RepositoryAddress, new: &DataBackup) {
-        if !catalog.repositories.iter().any(|repository| repository.address == *address) {
-            catalog.repositories.push(Repository {
-                address: address.clone(),
-                app: self.app.clone(),
-                is_damaged: false,
-                backups: Vec::new(),
-                expired: Vec::new(),
-            });
-        }
+        list_repository(catalog, address, self.app.as_ref());
         let own = catalog.repositories.iter_mut().filter(|repository| repository.app == self.app);
         let earlier = own.flat_map(|repository| &mut repository.backups).filter(|backup| backup.id != new.id);
         let mut new = new.clone();
@@ -156,6 +183,18 @@ pub(super) fn action(step: BackupStep) -> &'static str {
         BackupStep::Take => "back up its data",
         BackupStep::Verify => "verify its backup",
         BackupStep::Prune => "delete its expired backups",
+    }
+}
+
+fn list_repository(catalog: &mut BackupCatalog, address: &RepositoryAddress, app: Option<&Name>) {
+    if !catalog.repositories.iter().any(|repository| repository.address == *address) {
+        catalog.repositories.push(Repository {
+            address: address.clone(),
+            app: app.cloned(),
+            is_damaged: false,
+            backups: Vec::new(),
+            expired: Vec::new(),
+        });
     }
 }
 

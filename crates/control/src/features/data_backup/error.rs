@@ -32,6 +32,12 @@ pub enum BackupError {
     NoNode(InstanceId),
     #[error("{copy} is no deployed copy of {original}: deploy one first, with `regrow deploy --as NAME`")]
     NoCopy { copy: Name, original: Name },
+    #[error("the cluster is paused")]
+    Paused,
+    #[error("its app is being deployed")]
+    Deploying,
+    #[error("{0} is not healthy")]
+    Unhealthy(InstanceId),
     #[error("the backups or the nodes have changed since the plan was shown: run the command again")]
     PlanChanged,
 }

@@ -10,6 +10,7 @@
 
 mod catalog;
 mod error;
+pub mod method;
 mod repository;
 mod request;
 pub mod restore;
@@ -17,10 +18,11 @@ mod retention;
 pub mod schedule;
 mod slot;
 mod status;
+mod stop;
 #[cfg(test)]
 mod tests;
 
-pub use catalog::{StepReport, StepResult};
+pub use catalog::{StepReport, StepResult, TemporarySnapshot};
 pub use error::BackupError;
 pub use repository::may_use_repository;
 pub use request::Request;
@@ -28,3 +30,4 @@ pub(crate) use restore::hold_reason;
 pub use slot::{DataSlot, DataSource, Selection, settings};
 pub use status::{BackupListing, DataBackupStatus, is_failing, listing};
 pub(crate) use status::{explained, restore_hint, statuses};
+pub use stop::StopProgress;

@@ -1,13 +1,15 @@
 //! The changes of the records of backups and restores.
 
-use super::catalog::StepReport;
+use super::catalog::{StepReport, TemporarySnapshot};
 use super::error::BackupError;
 use super::restore::{self, RestoreProgress, RestoreRequest};
 use super::slot::Selection;
+use super::stop;
 use regrow_model::backup::{BackupCatalog, BackupStep, RecoveryKey};
 use regrow_model::key::{Change, Record};
 use regrow_model::secret::SealedValue;
-use regrow_model::{CauseId, Name, Recorded, Time, View};
+use regrow_model::{CauseId, InstanceId, Name, Recorded, Time, View};
+use std::collections::BTreeSet;
 
 /// A change.
 #[derive(Clone, Debug, PartialEq)]
@@ -18,6 +20,12 @@ pub enum Request {
     KeyShown,
     /// A user wants this step at once.
     Run(BackupStep, Selection),
+    /// These instances stop for the backup of a slot.
+    Stop(InstanceId, BTreeSet<InstanceId>),
+    /// They may start again.
+    Resume(InstanceId),
+    /// A snapshot was only a step towards another, or a means to move data. The next prune deletes it.
+    Expire(TemporarySnapshot),
     /// A step has ended.
     Report(StepReport),
     /// A user starts a restore.
@@ -39,6 +47,9 @@ impl Request {
                 Ok(put_all(key.map(|key| Record::RecoveryKey(RecoveryKey { was_shown: true, ..(**key).clone() }))))
             }
             Request::Run(step, selection) => run(view, *step, selection),
+            Request::Stop(slot, instances) => stop::for_backup(view, slot, instances, cause, now),
+            Request::Resume(slot) => Ok(stop::resume(view, slot)),
+            Request::Expire(snapshot) => Ok(put_all([snapshot.expire(view)])),
             Request::Report(report) => Ok(report.record(view, cause, now)),
             Request::Restore(request) => restore::start(view, request, cause, now),
             Request::Advance(name, started_by, progress) => Ok(restore::advance(view, name, started_by, progress, now)),

@@ -19,6 +19,8 @@ pub(super) fn kept(backups: &[&DataBackup], keep: BackupRetention) -> BTreeSet<S
     let mut kept: Vec<&DataBackup> = newest_first().take(keep.last as usize).collect();
     kept.extend(usable().filter(|backup| backup.is_manual).take(keep.last as usize));
     kept.extend(usable().find(|backup| backup.integrity() == Some(Integrity::Intact)));
+    // Copies of a running database must not push out its last dumps.
+    kept.extend(usable().filter(|backup| backup.copied_database.is_none()).take(keep.last as usize));
     for (length, count) in [(HOUR_LENGTH, keep.hourly), (DAY_LENGTH, keep.daily), (MONTH_LENGTH, keep.monthly)] {
         let mut periods = BTreeSet::new();
         let last_of_each = usable().filter(|backup| periods.insert(backup.at.utc()[..length].to_owned()));
@@ -43,7 +45,9 @@ pub(super) fn losses(before: &DataBackup, after: &DataBackup) -> BTreeSet<String
         let Some(new) = after.contents.get(*location).filter(|_| after.node == before.node) else {
             return old.files > 0;
         };
-        new.files < old.files.div_ceil(2) || new.bytes < old.bytes.div_ceil(2)
+        let has_shrunk = new.files < old.files.div_ceil(2) || new.bytes < old.bytes.div_ceil(2);
+        // A dump is much smaller than the files of its server.
+        has_shrunk && new.dumps.len() <= old.dumps.len()
     });
     lost.map(|(location, _)| location.clone()).collect()
 }

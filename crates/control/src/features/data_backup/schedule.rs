@@ -88,8 +88,10 @@ pub fn plan(view: &View, now: Time) -> Schedule {
 impl DueStep {
     /// The node that runs restic.
     pub fn node(&self) -> &Name {
-        match self.work {
+        match &self.work {
             Work::Take { .. } => &self.slot.node,
+            // That node has the server's image, and may run it.
+            Work::Verify(backup) if backup.has_dumps() => &self.slot.node,
             Work::Verify(_) | Work::Prune(_) => self.maintainer(),
         }
     }

@@ -5,8 +5,8 @@ use crate::features::data;
 use crate::features::data::listing::DataUse;
 use regrow_model::app::App;
 use regrow_model::backup::{BackupCatalog, DataBackup, Repository};
-use regrow_model::observed::Data;
-use regrow_model::spec::Backups;
+use regrow_model::observed::{Data, Phase};
+use regrow_model::spec::{Backups, GroupBackup};
 use regrow_model::{InstanceId, Kind, Name, Ref, Standing, Time, View};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -112,6 +112,11 @@ impl Selection {
 }
 
 impl DataSlot {
+    /// The slots that use its sources, with itself.
+    pub fn users(&self, view: &View) -> Vec<InstanceId> {
+        users_of(view, &self.node, &Vec::from_iter(self.sources.iter().map(|source| &source.location)))
+    }
+
     pub(super) fn catalog<'a>(&self, view: &'a View) -> Option<&'a BackupCatalog> {
         view.data_backups.get(&self.id).map(|catalog| &**catalog)
     }
@@ -151,6 +156,18 @@ pub(super) fn all(view: &View) -> Vec<DataSlot> {
     slots
 }
 
+/// The slots that use one of these locations on a node, or a folder above or below it.
+pub(super) fn users_of(view: &View, node: &Name, locations: &[&String]) -> Vec<InstanceId> {
+    let overlaps = |used: &str| locations.iter().any(|own| contains(own, used) || contains(used, own));
+    let on_node = data::all(view).filter(|(_, data)| data.node == *node);
+    let users = on_node.filter(|(id, data)| {
+        let mut shared = data.datasets.iter().filter(|dataset| dataset.node == *node && overlaps(&dataset.location));
+        let is_removed = !view.groups.contains_key(&id.group);
+        shared.any(|dataset| is_removed || DataUse::of(view, id, data, node, &dataset.location) != DataUse::Orphaned)
+    });
+    users.map(|(id, _)| id.clone()).collect()
+}
+
 /// Whether a location is another one, or a folder above it.
 pub(super) fn contains(outer: &str, inner: &str) -> bool {
     Path::new(inner).starts_with(outer)
@@ -159,6 +176,11 @@ pub(super) fn contains(outer: &str, inner: &str) -> bool {
 /// Whether a node has failed or has left, and its lease has ended.
 pub(super) fn is_gone(view: &View, node: &Name) -> bool {
     !view.nodes.contains_key(node) && view.members.get(node).is_none_or(|member| member.standing != Standing::Alive)
+}
+
+/// Whether a slot has a process or a container on a node that is not gone.
+pub(super) fn is_running(view: &View, id: &InstanceId) -> bool {
+    view.instances.get(id).is_some_and(|life| life.phase != Phase::Exited && !is_gone(view, &life.node))
 }
 
 /// Whether the agent of a node can take an order.
@@ -185,12 +207,13 @@ fn of(view: &View, id: &InstanceId, data: &Data) -> Option<DataSlot> {
         user: dataset.user,
     });
     let is_preview = app.is_some_and(|app| app.wanted.preview_of.is_some());
+    let is_wanted = group.spec.backup.as_ref().map(GroupBackup::is_enabled);
     Some(DataSlot {
         id: id.clone(),
         app: app.map(|app| app.name.clone()),
         node: data.node.clone(),
         since: data.since,
-        is_backed_up: !is_preview && group.spec.backup.unwrap_or_else(|| is_backed_up_by_default(view, app)),
+        is_backed_up: !is_preview && is_wanted.unwrap_or_else(|| is_backed_up_by_default(view, app)),
         sources: sources.collect(),
     })
 }

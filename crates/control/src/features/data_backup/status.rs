@@ -168,7 +168,12 @@ fn notes(view: &View, place: &BackupPlace, newest: &DataBackup) -> Vec<String> {
         }
         BackupPlace::Offsite(_) => None,
     };
-    let of_files =
-        newest.changed_meanwhile.then_some("files changed while they were copied, so they may not fit together");
-    of_place.into_iter().chain(of_files).map(str::to_owned).collect()
+    let mut notes = Vec::from_iter(of_place.map(str::to_owned));
+    if let Some(engine) = newest.copied_database {
+        notes
+            .push(format!("{engine} ran while its files were copied, and may not start from them: set `backup: stop`"));
+    } else if newest.changed_meanwhile {
+        notes.push("files changed while they were copied, so they may not fit together".to_owned());
+    }
+    notes
 }

@@ -7,7 +7,8 @@ use crate::apply::{self, OrderError};
 use crate::reconcile::Command;
 use crate::world::{Fate, World, id, name};
 use regrow_model::backup::{
-    BackupContent, BackupPlace, DataBackup, Integrity, ListedBackup, RestorePhase, Verification,
+    BackupContent, BackupPlace, BackupStep, DataBackup, DatabaseEngine, Integrity, ListedBackup, RestorePhase,
+    Verification,
 };
 use regrow_model::event::EventKind;
 use regrow_model::feature::Feature;
@@ -61,7 +62,11 @@ fn due(world: &World) -> Vec<DueStep> {
 fn work(world: &mut World, files: u64, integrity: Integrity) {
     while let Some(due) = due(world).pop() {
         let result = match &due.work {
-            Work::Take { .. } => StepResult::Taken(due.repository.clone(), backup(world, &due.slot, files)),
+            Work::Take { .. } => StepResult::Taken {
+                repository: due.repository.clone(),
+                backup: backup(world, &due.slot, files),
+                problem: None,
+            },
             Work::Verify(backup) => StepResult::Verified {
                 backup: backup.id.clone(),
                 verification: Verification { at: world.now, integrity },
@@ -80,14 +85,20 @@ fn work(world: &mut World, files: u64, integrity: Integrity) {
 }
 
 fn backup(world: &World, slot: &DataSlot, files: u64) -> DataBackup {
-    let content =
-        |source: &DataSource| BackupContent { path: source.path.clone(), files, bytes: files * 100, user: None };
+    let content = |source: &DataSource| BackupContent {
+        path: source.path.clone(),
+        files,
+        bytes: files * 100,
+        user: None,
+        dumps: Vec::new(),
+    };
     DataBackup {
         id: format!("{:08x}{:056x}", world.view.revision.0, 0),
         at: world.now,
         node: slot.node.clone(),
         contents: slot.sources.iter().map(|source| (source.location.clone(), content(source))).collect(),
         changed_meanwhile: false,
+        copied_database: None,
         is_manual: false,
         precedes_loss: Default::default(),
         verification: None,
@@ -198,7 +209,7 @@ fn a_late_backup_is_reported_once() {
     world.now = world.now.after(HOUR * 3);
     let (slot, reason) = schedule::plan(&world.view, world.now).overdue.remove(0);
     assert_eq!(reason, "there was none for 3h, but one is due every 1h");
-    let step = regrow_model::backup::BackupStep::Take;
+    let step = BackupStep::Take;
     let report = StepReport { instance: slot.id, app: None, step, request: None, result: StepResult::Failed(reason) };
     request(&mut world, Request::Report(report)).expect("it is recorded");
     assert!(schedule::plan(&world.view, world.now).overdue.is_empty());
@@ -307,6 +318,60 @@ fn shared_and_nested_data_is_backed_up_once_and_restored_for_each_of_its_groups(
     hours(&mut world, 1, 10);
     let plan = restore::plan(&world.view, &of_group("a")).expect("both have backups");
     assert!(plan.parts.iter().all(|part| !part.contents.contains_key("/srv/store/sub")), "{plan:?}");
+}
+
+#[test]
+fn a_backup_stops_one_replica_at_a_time_and_none_in_a_paused_cluster() {
+    let mut world = running(2, "backups: {}", "db: {command: [v1], size: 2, data: ['tables/${SLOT}'], backup: stop}");
+    world.now = world.now.after(HOUR);
+    let stop = |world: &World, index: usize| {
+        let slot = due(world).remove(index).slot;
+        Request::Stop(slot.id.clone(), method::BackupMethod::of(&world.view, &slot).stops)
+    };
+    let first = stop(&world, 0);
+    let second = stop(&world, 1);
+    request(&mut world, first).expect("both are healthy");
+    let refusal = Err(BackupError::Unhealthy(id("db-0")).into());
+    assert_eq!(request(&mut world, second.clone()), refusal);
+    world.pass(MINUTE);
+    assert!(!runs(&world, "db-0") && runs(&world, "db-1"));
+
+    request(&mut world, Request::Resume(id("db-0"))).expect("it is recorded");
+    assert_eq!(request(&mut world, second.clone()), refusal);
+    world.pass(MINUTE);
+    assert!(world.view.is_healthy(&id("db-0")));
+    world.pause(None);
+    assert_eq!(request(&mut world, second), Err(BackupError::Paused.into()));
+}
+
+#[test]
+fn copies_of_a_running_database_do_not_push_out_its_dumps() {
+    let mut world = running(1, "backups: {keep: {last: 1, hourly: 1, daily: 0, monthly: 0}}", DB);
+    hours(&mut world, 2, 10);
+    let dumped = backups(&world).pop().expect("a backup").backup.id;
+    for _ in 0..3 {
+        world.now = world.now.after(HOUR);
+        let due = due(&world).remove(0);
+        let copy = DataBackup { copied_database: Some(DatabaseEngine::Postgres), ..backup(&world, &due.slot, 10) };
+        let result = StepResult::Taken { repository: due.repository, backup: copy, problem: Some("no dump".into()) };
+        let report = StepReport { instance: due.slot.id, app: None, step: BackupStep::Take, request: None, result };
+        request(&mut world, Request::Report(report)).expect("it is recorded");
+    }
+    assert!(is_failing(&world.view, &name("db")));
+    let warnings = restore::plan(&world.view, &of_group("db")).expect("a plan").warnings;
+    assert!(warnings[0].ends_with(&format!("`--backup {}` has no such risk", &dumped[..8])), "{warnings:?}");
+}
+
+#[test]
+fn a_first_pass_cannot_have_a_backup_deleted() {
+    let mut world = running(1, "backups: {}", DB);
+    hours(&mut world, 1, 10);
+    let ListedBackup { instance, repository, backup } = backups(&world).remove(0);
+    for id in [backup.id, "temporary".to_owned()] {
+        let snapshot = TemporarySnapshot { instance: instance.clone(), app: None, repository: repository.clone(), id };
+        request(&mut world, Request::Expire(snapshot)).expect("it is recorded");
+    }
+    assert_eq!(world.view.data_backups[&instance].repositories[0].expired, ["temporary"]);
 }
 
 #[test]

@@ -129,6 +129,6 @@ impl<'a> Cluster<'a> {
     }
 }
 
-pub(super) fn is_paused(view: &View, now: Time) -> bool {
+pub(crate) fn is_paused(view: &View, now: Time) -> bool {
     view.pause.as_ref().is_some_and(|pause| pause.until.is_none_or(|until| until > now))
 }

@@ -51,6 +51,7 @@ mod turn;
 mod workload;
 
 pub(crate) use cache::Cache;
+pub(crate) use cluster::is_paused;
 pub(crate) use nodes::delays_leave;
 pub(crate) use postponed::awaited_replica;
 pub(crate) use status::standing;

@@ -10,7 +10,7 @@ use regrow_model::container::Container;
 use regrow_model::desired::{self, Goal};
 use regrow_model::process::Process;
 use regrow_model::spec::{Limits, Provider};
-use regrow_model::{InstanceId, Kind, Name, Ref, View, Workload};
+use regrow_model::{Digest, Entry, InstanceId, Kind, Name, Ref, View, Workload};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -33,6 +33,7 @@ pub struct Request {
 }
 
 /// A command with its place.
+#[derive(Clone, Serialize, Deserialize)]
 pub struct OneOff {
     /// Where it runs.
     pub node: Name,
@@ -108,6 +109,15 @@ impl Request {
     }
 }
 
+/// The workload that a slot would have on a node, with its own command.
+pub(crate) fn stand_in(view: &View, instance: &InstanceId, node: &Name) -> Option<OneOff> {
+    let target = serving(view, &instance.group, view.groups.get(&instance.group)?);
+    let address = crate::features::network::instance_address(view, node);
+    let place = Placement { node: node.clone(), address, port: target.group.spec.node_ports().first };
+    let workload = workload(view, &target, instance, &place);
+    Some(OneOff { node: node.clone(), instance: instance.clone(), inside: None, workload })
+}
+
 fn beside(view: &View, instance: InstanceId) -> Result<OneOff, OneOffError> {
     let assignment = view.assignments.get(&instance).ok_or_else(|| OneOffError::NotRunning(instance.clone()))?;
     let inside = (assignment.workload.provider() == Provider::Docker).then_some(assignment.incarnation);
@@ -115,12 +125,7 @@ fn beside(view: &View, instance: InstanceId) -> Result<OneOff, OneOffError> {
 }
 
 fn anywhere(view: &View, group: &Name, wanted: &desired::Group, own: &Name) -> Option<OneOff> {
-    let status = view.group_status.get(group).map(|status| &*status.value);
-    let runs =
-        |version| view.assignments_of(group).filter(move |(_, it)| it.version == version && it.goal == Goal::Run);
-    let good = status.and_then(|it| it.good.as_ref()).filter(|good| runs(good.version).next().is_some());
-    let target = good.map_or_else(|| Target::of(wanted, status), |good| Target::good(wanted, good));
-
+    let target = serving(view, group, wanted);
     let first = InstanceId { group: group.clone(), slot: 0 };
     let can_start = |node: &&Name| {
         wanted.spec.placement.allows(node, view.tags(node).unwrap_or(&BTreeMap::new()))
@@ -135,7 +140,7 @@ fn anywhere(view: &View, group: &Name, wanted: &desired::Group, own: &Name) -> O
         // A worker has only the groups of its instances.
         false => view.control_nodes().map(|(node, _)| node).filter(can_start).collect(),
     };
-    let of_instances = runs(target.version).map(|(id, it)| (id.clone(), &it.value.node, it.port));
+    let of_instances = running(view, group, target.version).map(|(id, it)| (id.clone(), &it.value.node, it.port));
     let others = free.into_iter().map(|node| (first.clone(), node, target.group.spec.node_ports().first));
     let answers =
         |node: &Name| node == own || view.nodes.get(node).is_some_and(|it| !it.away) && !view.is_unreachable(node);
@@ -144,6 +149,23 @@ fn anywhere(view: &View, group: &Name, wanted: &desired::Group, own: &Name) -> O
     let (instance, node, port) = places.min_by_key(|(_, node, _)| !wanted.spec.has_data() && *node != own)?;
     let place = Placement { node: node.clone(), address: crate::features::network::instance_address(view, node), port };
     Some(OneOff { workload: workload(view, &target, &instance, &place), node: place.node, instance, inside: None })
+}
+
+/// The last good version if it runs, or else the wanted one.
+fn serving<'a>(view: &'a View, group: &Name, wanted: &'a desired::Group) -> Target<'a> {
+    let status = view.group_status.get(group).map(|status| &*status.value);
+    let good = status.and_then(|status| status.good.as_ref());
+    let good = good.filter(|good| running(view, group, good.version).next().is_some());
+    good.map_or_else(|| Target::of(wanted, status), |good| Target::good(wanted, good))
+}
+
+fn running<'a>(
+    view: &'a View,
+    group: &'a Name,
+    version: Digest,
+) -> impl Iterator<Item = (&'a InstanceId, &'a Entry<desired::Assignment>)> {
+    view.assignments_of(group)
+        .filter(move |(_, assignment)| assignment.version == version && assignment.goal == Goal::Run)
 }
 
 fn within(folder: Option<&str>, path: &str) -> String {

@@ -12,6 +12,7 @@ use bollard::query_parameters::{
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt, TryStreamExt};
 use regrow_model::Observation;
+use regrow_model::container::Container;
 use regrow_model::image::{ImageName, is_id};
 use regrow_model::observed::{WorldError, WorldErrorKind};
 use std::io;
@@ -89,6 +90,21 @@ impl Containers {
     /// Whether a group that is pinned to this name or id finds its image.
     pub async fn has_pinned_image(&self, pinned: &str) -> Result<bool, WorldError> {
         Ok(inspect_pinned(&self.engine.client().await?, pinned).await?.is_some())
+    }
+
+    /// The program and the arguments that a container starts with, including those of its image.
+    pub async fn start_command(&self, container: &Container) -> Result<Vec<String>, WorldError> {
+        let missing = || error(WorldErrorKind::NoImage, format!("image {} is not on this node", container.image_name));
+        let image = inspect_pinned(&self.engine.client().await?, &container.image).await?.ok_or_else(missing)?;
+        let config = image.config.unwrap_or_default();
+        // With another entrypoint, Docker ignores the image's command too.
+        let (mut words, default_command) = match container.entrypoint.as_slice() {
+            [] => (config.entrypoint.unwrap_or_default(), config.cmd.unwrap_or_default()),
+            [none] if none.is_empty() => (Vec::new(), Vec::new()),
+            given => (given.to_vec(), Vec::new()),
+        };
+        words.extend(if container.command.is_empty() { default_command } else { container.command.clone() });
+        Ok(words)
     }
 
     /// Asks an image's registry what its name means now: `NAME@sha256:…`.

@@ -13,8 +13,11 @@ pub(super) use progress::{advance, start};
 
 use regrow_model::{InstanceId, View};
 
-/// Why a restore keeps a slot from starting, if one does.
+/// Why a backup or a restore keeps a slot from starting, if one does.
 pub(crate) fn hold_reason(view: &View, id: &InstanceId) -> Option<String> {
+    if super::stop::is_held(view, id) {
+        return Some("it is stopped for a backup of its data".to_owned());
+    }
     let restore =
         view.restores.values().find(|restore| restore.holds_instances() && restore.instances.contains_key(id))?;
     Some(match &restore.problem {

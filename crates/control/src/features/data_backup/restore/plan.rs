@@ -1,7 +1,7 @@
 //! The plan of a restore: which backup replaces which data, on which node, and which instances stop for it.
 
 use super::super::error::BackupError;
-use super::super::slot::{DataSlot, Selection, contains, is_gone, responds};
+use super::super::slot::{DataSlot, Selection, contains, is_gone, responds, users_of};
 use super::choice::{BackupChoice, FoundBackup, candidates, check_reachable};
 use super::copy::Original;
 use crate::features::data;
@@ -154,18 +154,6 @@ fn add_part(
     Ok(())
 }
 
-/// The slots that use one of these locations on a node, or a folder above or below it.
-fn users_of(view: &View, node: &Name, locations: &[&String]) -> Vec<InstanceId> {
-    let overlaps = |used: &str| locations.iter().any(|own| contains(own, used) || contains(used, own));
-    let on_node = data::all(view).filter(|(_, data)| data.node == *node);
-    let users = on_node.filter(|(id, data)| {
-        let mut shared = data.datasets.iter().filter(|dataset| dataset.node == *node && overlaps(&dataset.location));
-        let is_removed = !view.groups.contains_key(&id.group);
-        shared.any(|dataset| is_removed || DataUse::of(view, id, data, node, &dataset.location) != DataUse::Orphaned)
-    });
-    users.map(|(id, _)| id.clone()).collect()
-}
-
 /// The node for slots that share data. It must not have the data of other slots at the same locations.
 fn new_node(
     view: &View,
@@ -197,11 +185,16 @@ fn new_node(
 fn doubts(slot: &DataSlot, (repository, backup): FoundBackup<'_>, all: &[FoundBackup<'_>]) -> Vec<String> {
     let title = format!("the backup {} for {}", short_id(&backup.id), slot.id);
     let mut doubts = Vec::new();
-    if backup.changed_meanwhile {
+    if let Some(engine) = backup.copied_database {
+        let safe = all.iter().map(|(_, other)| other).filter(|other| other.copied_database.is_none());
+        let safe = safe.max_by_key(|other| other.at);
+        let hint = safe.map(|safe| format!("; `--backup {}` has no such risk", short_id(&safe.id))).unwrap_or_default();
+        doubts.push(format!("{title} has the files of a running {engine}, which may not start from them{hint}"));
+    } else if backup.changed_meanwhile {
         doubts.push(format!("files changed while {title} was made, so they may not fit together"));
     }
     if backup.integrity() == Some(Integrity::CorruptDatabase) {
-        doubts.push(format!("{title} has a corrupt SQLite database"));
+        doubts.push(format!("{title} has a corrupt SQLite database, or a dump that could not be loaded"));
     }
     if repository.is_damaged {
         doubts.push(format!("{title} is in a damaged repository; if it cannot be read, nothing is changed"));

@@ -2,15 +2,15 @@
 
 use super::super::error::BackupError;
 use super::super::slot::{contains, is_gone};
+use super::super::stop::{self, StopProgress};
 use super::plan::{RestoreRequest, plan};
 use crate::features::data;
 use regrow_model::backup::{Restore, RestorePhase, short_id};
 use regrow_model::data::DataState;
-use regrow_model::desired::{Assignment, Goal};
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
 use regrow_model::limits::truncated_output;
-use regrow_model::observed::{Data, Phase};
+use regrow_model::observed::Data;
 use regrow_model::{CauseId, InstanceId, Name, Recorded, Ref, Time, View};
 
 /// The next work of a restore.
@@ -46,12 +46,11 @@ pub fn next_work(view: &View, restore: &Restore) -> Option<RestoreWork> {
         RestorePhase::Stopping if let Some(part) = lost => {
             record(RestoreProgress::Failed(format!("the node {} has failed", part.node)))
         }
-        // A new instance can have been assigned in the same moment.
-        RestorePhase::Stopping if restore.instances.keys().any(|id| to_stop(view, id).is_some()) => {
-            record(RestoreProgress::Fetched)
-        }
-        RestorePhase::Stopping if restore.instances.keys().any(|id| is_running(view, id)) => None,
-        RestorePhase::Stopping => record(RestoreProgress::Stopped),
+        RestorePhase::Stopping => match StopProgress::of(view, restore.instances.keys()) {
+            StopProgress::Unasked => record(RestoreProgress::Fetched),
+            StopProgress::Stopping => None,
+            StopProgress::Stopped => record(RestoreProgress::Stopped),
+        },
         RestorePhase::Replacing => Some(RestoreWork::Replace),
         RestorePhase::Done | RestorePhase::Failed => None,
     }
@@ -111,7 +110,7 @@ pub(in super::super) fn advance(
     match (known.phase, progress) {
         (RestorePhase::Fetching | RestorePhase::Stopping, RestoreProgress::Fetched) => {
             restore.phase = RestorePhase::Stopping;
-            recorded.changes.extend(known.instances.keys().filter_map(|id| stop(view, id, cause, now)));
+            recorded.changes.extend(known.instances.keys().filter_map(|id| stop::instance(view, id, cause, now)));
         }
         (RestorePhase::Stopping, RestoreProgress::Stopped) => restore.phase = RestorePhase::Replacing,
         (RestorePhase::Replacing, RestoreProgress::Replaced) => {
@@ -140,25 +139,6 @@ pub(in super::super) fn advance(
 fn events(restore: &Restore, kind: EventKind, message: &str) -> Vec<Draft> {
     let event = |id| Draft::new(kind, Ref::instance(id), message, &restore.cause);
     restore.parts.iter().map(|part| event(&part.instance)).collect()
-}
-
-/// The assignment of a slot whose node runs it, or may start it.
-fn to_stop<'a>(view: &'a View, id: &InstanceId) -> Option<&'a Assignment> {
-    let assignment = view.assignments.get(id)?;
-    let life = view.instances.get(id).filter(|life| life.incarnation == assignment.incarnation);
-    let has_ended = life.is_some_and(|life| life.phase == Phase::Exited);
-    (assignment.goal == Goal::Run && !has_ended && !is_gone(view, &assignment.node)).then_some(&**assignment)
-}
-
-fn is_running(view: &View, id: &InstanceId) -> bool {
-    view.instances.get(id).is_some_and(|life| life.phase != Phase::Exited && !is_gone(view, &life.node))
-}
-
-/// The user has confirmed it, so no safety limit holds it back.
-fn stop(view: &View, id: &InstanceId, cause: &CauseId, now: Time) -> Option<Change> {
-    let goal = if view.is_healthy(id) { Goal::Drain } else { Goal::Stop };
-    let next = Assignment { goal, cause: cause.clone(), at: now, ..to_stop(view, id)?.clone() };
-    Some(Change::Put(Record::Assignment(id.clone(), Box::new(next))))
 }
 
 /// Ties a slot to the node with the restored data, and lets it start on that data.

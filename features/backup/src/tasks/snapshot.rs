@@ -1,0 +1,54 @@
+//! Has a node make a snapshot of a slot's data, and checks its report.
+
+use crate::client::{access, dispatch};
+use crate::error::OrderError;
+use crate::order::{CopyMode, Operation, Outcome, TakenSnapshot};
+use regrow_agent::Agent;
+use regrow_control::features::data_backup::{DataSlot, Request, TemporarySnapshot};
+use regrow_model::backup::{BackupContent, DatabaseFolder, RepositoryAddress};
+use std::path::{Component, Path};
+
+const SNAPSHOT_ID_LENGTH: usize = 64;
+
+/// A worker's word counts only for the sizes and the dumps. The id becomes an argument of restic on a control node.
+pub(super) async fn take(
+    agent: &Agent,
+    slot: &DataSlot,
+    repository: &RepositoryAddress,
+    parent: Option<String>,
+    mode: CopyMode,
+) -> Result<TakenSnapshot, OrderError> {
+    let operation = Operation::Take { sources: slot.sources.clone(), parent, mode };
+    let taken = match dispatch::operate(agent, &slot.node, repository, operation).await? {
+        Outcome::Taken(taken) if is_valid(&taken) => taken,
+        _ => return Err(OrderError::Node { node: slot.node.clone(), why: "it names no snapshot".to_owned() }),
+    };
+    let contents = slot.sources.iter().filter_map(|source| {
+        let reported = taken.contents.get(&source.location)?.clone();
+        Some((source.location.clone(), BackupContent { path: source.path.clone(), user: source.user, ..reported }))
+    });
+    Ok(TakenSnapshot { contents: contents.collect(), ..taken })
+}
+
+/// Has the next prune delete a snapshot that is no backup.
+pub(super) async fn expire(
+    agent: &Agent,
+    slot: &DataSlot,
+    repository: &RepositoryAddress,
+    taken: &TakenSnapshot,
+) -> Result<(), OrderError> {
+    let snapshot = TemporarySnapshot {
+        instance: slot.id.clone(),
+        app: slot.app.clone(),
+        repository: repository.clone(),
+        id: taken.id.clone(),
+    };
+    access::record(agent, Request::Expire(snapshot)).await
+}
+
+fn is_valid(taken: &TakenSnapshot) -> bool {
+    let is_id = taken.id.len() == SNAPSHOT_ID_LENGTH && taken.id.bytes().all(|byte| byte.is_ascii_hexdigit());
+    let stays_inside =
+        |dump: &DatabaseFolder| Path::new(&dump.folder).components().all(|part| matches!(part, Component::Normal(_)));
+    is_id && taken.contents.values().flat_map(|content| &content.dumps).all(stays_inside)
+}

@@ -1,0 +1,123 @@
+//! Makes one backup: of running instances, or in two passes with a stop between them.
+
+use super::{POLL, STOPPED_TIME_MAX, snapshot, step};
+use crate::client::{access, dispatch};
+use crate::error::OrderError;
+use crate::order::{CopyMode, Operation, TakenSnapshot, Undumped};
+use regrow_agent::Agent;
+use regrow_control::features::data_backup::method::BackupMethod;
+use regrow_control::features::data_backup::schedule::DueStep;
+use regrow_control::features::data_backup::{Request, StepResult, StopProgress};
+use regrow_model::backup::DataBackup;
+use regrow_model::{InstanceId, Time};
+use regrow_node::clock::now;
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+/// How long a backup waits until it may stop its instances, as for the backup of another replica. It asks once a second.
+const TURN_TIME_MAX: Duration = Duration::from_secs(300);
+const TURN_POLL: Duration = Duration::from_secs(1);
+
+/// A snapshot that is to be listed.
+struct NewBackup {
+    taken: TakenSnapshot,
+    at: Time,
+    /// Why its instances were not stopped, against their spec.
+    not_stopped: Option<OrderError>,
+}
+
+pub(super) async fn run(agent: &Agent, due: &DueStep, parent: Option<String>) -> Result<StepResult, OrderError> {
+    step::prepare(agent, due.maintainer(), due.node(), &due.repository, parent.is_some()).await?;
+    let stops = method(agent, due).await?.stops;
+    let made = if stops.is_empty() { live(agent, due, parent).await } else { stopped(agent, due, parent, stops).await };
+    if matches!(made, Err(OrderError::Full(_))) {
+        free_unused_room(agent, due).await;
+    }
+    let NewBackup { taken, at, not_stopped } = made?;
+    let problem = match (not_stopped, &taken.undumped) {
+        (Some(why), _) => Some(format!("it cannot stop now, so its data was copied while it ran: {why}")),
+        (None, Some(Undumped { engine, failure: Some(why) })) => Some(format!(
+            "the dump of {engine} has failed, so only its files were copied; fix that, or set `backup: stop`: {why}"
+        )),
+        (None, Some(_) | None) => None,
+    };
+    let backup = DataBackup {
+        id: taken.id,
+        at,
+        node: due.slot.node.clone(),
+        contents: taken.contents,
+        changed_meanwhile: taken.changed_meanwhile,
+        copied_database: taken.undumped.filter(|_| taken.changed_meanwhile).map(|undumped| undumped.engine),
+        is_manual: due.request.is_some(),
+        precedes_loss: Default::default(),
+        verification: None,
+    };
+    Ok(StepResult::Taken { repository: due.repository.clone(), backup, problem })
+}
+
+async fn method(agent: &Agent, due: &DueStep) -> Result<BackupMethod, OrderError> {
+    let slot = due.slot.clone();
+    Ok(agent.report(move |snapshot| BackupMethod::of(&snapshot.view, &slot)).await?)
+}
+
+async fn live(agent: &Agent, due: &DueStep, parent: Option<String>) -> Result<NewBackup, OrderError> {
+    let at = now();
+    let mode = CopyMode::Live(method(agent, due).await?.preparation);
+    let taken = snapshot::take(agent, &due.slot, &due.repository, parent, mode).await?;
+    Ok(NewBackup { taken, at, not_stopped: None })
+}
+
+/// If this future is dropped or fails, the leader's loop lets the instances start again.
+async fn stopped(
+    agent: &Agent,
+    due: &DueStep,
+    parent: Option<String>,
+    instances: BTreeSet<InstanceId>,
+) -> Result<NewBackup, OrderError> {
+    let plain = CopyMode::Plain { first_pass: None };
+    let first = snapshot::take(agent, &due.slot, &due.repository, parent, plain.clone()).await?;
+    snapshot::expire(agent, &due.slot, &due.repository, &first).await?;
+    let stop = Request::Stop(due.slot.id.clone(), instances.clone());
+    if let Err(why) = wait_for_turn(agent, &stop).await {
+        return Ok(NewBackup { not_stopped: Some(why), ..live(agent, due, Some(first.id)).await? });
+    }
+
+    let second_pass = async {
+        until_stopped(agent, &stop, instances).await?;
+        let at = now();
+        let taken = snapshot::take(agent, &due.slot, &due.repository, Some(first.id), plain).await?;
+        Ok(NewBackup { taken, at, not_stopped: None })
+    };
+    let made = tokio::time::timeout(STOPPED_TIME_MAX, second_pass).await;
+    access::record(agent, Request::Resume(due.slot.id.clone())).await?;
+    made.map_err(|_| super::stopped_too_long())?
+}
+
+async fn wait_for_turn(agent: &Agent, stop: &Request) -> Result<(), OrderError> {
+    let began = Instant::now();
+    loop {
+        match access::record(agent, stop.clone()).await {
+            Err(_) if began.elapsed() < TURN_TIME_MAX => tokio::time::sleep(TURN_POLL).await,
+            result => return result,
+        }
+    }
+}
+
+async fn until_stopped(agent: &Agent, stop: &Request, instances: BTreeSet<InstanceId>) -> Result<(), OrderError> {
+    loop {
+        let instances = instances.clone();
+        match agent.inspect(move |reconciler| StopProgress::of(reconciler.view(), instances.iter())).await? {
+            StopProgress::Unasked => access::record(agent, stop.clone()).await?,
+            StopProgress::Stopping => tokio::time::sleep(POLL).await,
+            StopProgress::Stopped => return Ok(()),
+        }
+    }
+}
+
+/// The part that a backup has written before it ran out of room would keep the disk nearly full.
+async fn free_unused_room(agent: &Agent, due: &DueStep) {
+    let operation = Operation::Prune { expired: Vec::new() };
+    if let Err(error) = dispatch::operate(agent, due.maintainer(), &due.repository, operation).await {
+        tracing::warn!("{}: cannot delete the files of its unfinished backup: {error}", due.slot.id);
+    }
+}
