@@ -1,5 +1,6 @@
 //! Backups and restores of data, with the real restic. Each script says at its top what it shows.
 
+use crate::network::PRIVATE;
 use crate::support::needs::{DOCKER, SCRIPT};
 use crate::support::script::run;
 use regrow_testing::Need::{self, All, Installed, Program};
@@ -62,5 +63,23 @@ mod long {
     fn a_command_or_a_stop_makes_a_backup_consistent() {
         needs!(SHOP);
         run("backups/consistency.sh", 1, &["restic"], &[]);
+    }
+
+    #[test]
+    fn data_moves_with_every_acknowledged_write() {
+        needs!(SHOP);
+        run("backups/moves.sh", 4, &["restic"], &[]);
+    }
+
+    #[test]
+    fn a_move_that_fails_or_is_killed_loses_nothing() {
+        needs!(SHOP);
+        run("backups/move_failures.sh", 2, &["restic"], &[]);
+    }
+
+    #[test]
+    fn the_postgresql_of_a_compose_file_moves_and_returns_after_a_loss() {
+        needs!(SHOP, PRIVATE, DOCKER, Package("postgresql"));
+        run("backups/lost_database.sh", 3, &["restic"], &[]);
     }
 }

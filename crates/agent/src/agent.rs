@@ -233,7 +233,9 @@ pub fn order(error: &regrow_control::apply::OrderError) -> AgentError {
             | DeployError::NoGroup { .. }
             | DeployError::NoDomain { .. },
         )
-        | OrderError::Backup(BackupError::NotFound(_) | BackupError::NoData | BackupError::NoBackup)
+        | OrderError::Backup(
+            BackupError::NotFound(_) | BackupError::NoSuchNode(_) | BackupError::NoData | BackupError::NoBackup,
+        )
         | OrderError::Pool(PoolError::NotFound(_))
         | OrderError::Secret(SecretError::NotFound(_))
         | OrderError::Registry(RegistryError::NotFound(_)) => AgentError::NotFound(error.to_string()),

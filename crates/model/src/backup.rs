@@ -198,12 +198,15 @@ pub struct StepFailure {
     pub reason: String,
 }
 
-/// The last restore of an app, or of a group: `/regrow/desired/restore/<name>`.
+/// The last restore or move of the data of an app, or of a group: `/regrow/desired/restore/<name>`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Restore {
     /// The app whose data it is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub app: Option<Name>,
+    /// It is a move: its snapshots are made on this node, once before the instances stop and once afterwards.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub moves_from: Option<Name>,
     /// The backups, and where they go.
     pub parts: Vec<RestorePart>,
     /// All slots that use this data, each with the node that it starts on afterwards.
@@ -231,7 +234,7 @@ pub struct RestorePart {
     pub node: Name,
     /// The repository with the backup.
     pub repository: RepositoryAddress,
-    /// See [`DataBackup::id`].
+    /// See [`DataBackup::id`]. A move has none before its second snapshot, and no sizes in `contents`.
     pub backup: String,
     /// See [`DataBackup::at`].
     pub taken_at: Time,
@@ -245,7 +248,7 @@ pub struct RestorePart {
 pub enum RestorePhase {
     /// The backups are unpacked beside the data, while the instances run.
     Fetching,
-    /// The instances stop.
+    /// The instances stop. A move then copies their last changes.
     Stopping,
     /// The data is set aside, and the backups take its place. From here on the restore is repeated until it succeeds.
     Replacing,
@@ -268,6 +271,16 @@ impl BackupCatalog {
     }
 }
 
+impl RepositoryAddress {
+    /// The control node that creates, verifies and prunes it. `data_node`: the node with the slot's data.
+    pub fn maintainer<'a>(&'a self, data_node: &'a Name) -> &'a Name {
+        match &self.place {
+            BackupPlace::Node(node) => node,
+            BackupPlace::Offsite(_) => data_node,
+        }
+    }
+}
+
 impl DataBackup {
     /// The size of its files.
     pub fn bytes(&self) -> u64 {
@@ -286,6 +299,11 @@ impl DataBackup {
 }
 
 impl Restore {
+    /// For people: `restore` or `move`.
+    pub fn noun(&self) -> &'static str {
+        if self.moves_from.is_some() { "move" } else { "restore" }
+    }
+
     /// Whether it has not ended.
     pub fn is_active(&self) -> bool {
         !matches!(self.phase, RestorePhase::Done | RestorePhase::Failed)

@@ -158,7 +158,7 @@ pub enum EventKind {
     BackupRecovered,
     /// An instance stops for a backup of its data.
     BackupStop,
-    /// A restore of data from a backup has begun or ended.
+    /// A restore of data from a backup has begun, or a restore or a move has ended.
     DataRestore,
     /// Somebody has uploaded a release, or asked for a retry or the way back.
     DeployAsked,

@@ -339,6 +339,7 @@ impl Feature {
             group.link_variables().first().map(|_| Feature::LinkVariables),
             (group.app_sandbox.is_some() || !group.shared_with.is_empty()).then_some(Feature::Sandbox),
             group.backup.as_ref().map(|_| Feature::DataBackups),
+            group.restore_lost_after.map(|_| Feature::DataBackups),
             group.once.then_some(Feature::Once),
             group.update.canary.map(|_| Feature::Canary),
             group.inline_secrets().next().map(|_| Feature::InlineSecrets),

@@ -1,8 +1,8 @@
 //! The failures of an order. They go from the helper to its agent, and on to the leader, as JSON.
 
 use regrow_api::AgentError;
-use regrow_model::Name;
 use regrow_model::backup::DatabaseEngine;
+use regrow_model::{InstanceId, Name};
 use regrow_sys::error::reason;
 use serde::{Deserialize, Serialize};
 use std::io;
@@ -50,6 +50,8 @@ pub(crate) enum OrderError {
         "no container mounts {location} any more, so none can load its dump of {engine}; restore with `--to FOLDER`"
     )]
     NoServer { engine: DatabaseEngine, location: String },
+    #[error("the data of {0} has changed since the plan was made")]
+    DataChanged(InstanceId),
     #[error("its instances were stopped for {0}, which is the limit; they start again")]
     StoppedTooLong(String),
     #[error(

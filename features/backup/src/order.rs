@@ -44,6 +44,8 @@ pub(crate) enum Operation {
     Take { sources: Vec<DataSource>, parent: Option<String>, mode: CopyMode },
     /// Restores a snapshot into a scratch folder, and checks its databases. One of the containers loads each dump.
     Verify { backup: String, contents: Contents, containers: Vec<OneOff> },
+    /// Removes the locks of this node's restics that have ended. Another node would wait 30 min for them.
+    Unlock,
     /// Deletes snapshots, and the data that only they have.
     Prune { expired: Vec<String> },
     /// Unpacks each location beside the present one. `suffix`: that of the [`Order::Replace`] that follows.
@@ -134,7 +136,10 @@ impl Order {
             Order::Restic(_, Operation::Fetch { contents, .. })
             | Order::Replace { contents, .. }
             | Order::Discard { contents } => contents.keys().collect(),
-            Order::Restic(_, Operation::Prepare { .. } | Operation::Verify { .. } | Operation::Prune { .. })
+            Order::Restic(
+                _,
+                Operation::Prepare { .. } | Operation::Verify { .. } | Operation::Unlock | Operation::Prune { .. },
+            )
             | Order::Pull(_) => Vec::new(),
         }
     }

@@ -39,6 +39,19 @@ fn only_the_second_edition_runs_a_worker_that_restarts_on_failure() {
 }
 
 #[test]
+fn a_service_chooses_its_backups_in_its_extension() {
+    for (keys, expected) in [
+        ("backup: false", json!([false, null])),
+        ("backup: stop, restore_lost_after: 10m", json!(["stop", "10m"])),
+        ("backup: {command: [redis-cli, save]}", json!([{"command": ["redis-cli", "save"]}, null])),
+    ] {
+        let spec = deployed(&format!("db: {{image: a, x-regrow: {{{keys}}}}}"), "", App::default());
+        let group = &spec["groups"]["shop-db"];
+        assert_eq!(json!([group["backup"], group["restore_lost_after"]]), expected, "{keys}");
+    }
+}
+
+#[test]
 fn a_shipped_file_never_hides_data() {
     for (data, expected) in [("other", "./files:/files:ro"), ("files", "./files:/files")] {
         let app =

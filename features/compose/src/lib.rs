@@ -11,6 +11,7 @@ mod app;
 mod app_mounts;
 #[cfg(test)]
 mod app_tests;
+mod backups;
 mod command;
 mod copy;
 mod document;

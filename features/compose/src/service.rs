@@ -2,7 +2,7 @@
 
 use crate::node::Node;
 use crate::project::Project;
-use crate::{Error, Severity, command, environment, image_build, limits, networks, ports, settings, volumes};
+use crate::{Error, Severity, backups, command, environment, image_build, limits, networks, ports, settings, volumes};
 use regrow_model::duration::Span;
 use regrow_model::spec::{ImageBuild, ImageSource, Stop};
 use serde_json::{Value, json};
@@ -44,6 +44,7 @@ pub(crate) fn translate(project: &Project<'_>, name: &str, service: &Node) -> Re
     settings::translate(service, &mut group);
     group["after"] = json!(after(project, service));
     group["stop"] = stop(service);
+    backups::translate(service, &mut group);
     Ok(group)
 }
 

@@ -44,6 +44,10 @@ pub struct Group {
     /// Whether and how its data is backed up. Default: true in edition 2, and if the cluster's spec has `backups`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backup: Option<super::GroupBackup>,
+    /// When the node with an instance's data has been failed for so long, the instance starts on another node, on its newest
+    /// backup. All that was written after that backup is missing there. Default: it waits for its node.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restore_lost_after: Option<Span>,
     /// What runs them: `process`, which is the default, or `docker`. With `ec2` it is a group of machines, with other keys.
     #[serde(default)]
     pub provider: Provider,

@@ -73,6 +73,7 @@ fn request(method: &str, route: &str, caller: &str) -> Request<Body> {
     };
     let body = match route {
         "/api/backups/take" | "/api/backups/verify" => r#"{"app": "shop"}"#,
+        "/api/backups/move" | "/api/backups/move/plan" => r#"{"source": {"instance": "shop-0"}}"#,
         _ if route.starts_with("/api/backups/") => r#"{"selection": {"app": "shop"}}"#,
         _ => "{}",
     };

@@ -1,5 +1,6 @@
 use clap::{Args, Subcommand};
 use regrow_agent::gossip::parse_tags;
+use regrow_backup::cli::DataMove;
 use regrow_client::confirm::{can_ask, confirm};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, print, print_json, say};
@@ -9,6 +10,7 @@ pub(crate) use regrow_client::node::until_gone;
 use regrow_client::target::Target;
 use regrow_cluster::cli::NodeCommand;
 use regrow_cluster::cli::removal::{Expulsion, TokenPolicy, say_if_only_holder};
+use regrow_control::features::data_backup::restore::MoveSource;
 use regrow_control::status::{Drained, Effect, NodeStatus, Status};
 use regrow_model::Name;
 use regrow_model::registry::Health;
@@ -44,8 +46,8 @@ enum Verb {
     ///
     /// Where a group has a service, a new instance serves on another node before the
     /// old one stops. `min_healthy` and the budget of changes hold. Instances with
-    /// `data` stop, and start again when the node is ready. Instances of groups with
-    /// `placement.per_node` stay. The node stays drained after a reboot.
+    /// `data` stop until the node is ready again, unless you add --with-data. Instances
+    /// of groups with `placement.per_node` stay. The node stays drained after a reboot.
     #[command(verbatim_doc_comment)]
     Drain {
         /// The node
@@ -53,6 +55,9 @@ enum Verb {
         /// The reason, for others who look at the cluster meanwhile
         #[arg(long, value_name = "TEXT")]
         why: Option<String>,
+        /// First move the instances with `data` to other nodes, with their data
+        #[arg(long)]
+        with_data: bool,
         /// Print what would happen to each instance, without changing anything
         #[arg(long)]
         dry_run: bool,
@@ -98,6 +103,9 @@ enum Verb {
     Remove {
         /// The node
         name: Name,
+        /// First move the instances with `data` to other nodes, with their data
+        #[arg(long)]
+        with_data: bool,
         /// Remove it even if it has the data of instances, and do not ask about its tokens
         #[arg(long)]
         yes: bool,
@@ -139,18 +147,23 @@ impl Node {
                     None => Ok(()),
                 }
             }
-            Verb::Drain { name, dry_run: true, .. } => {
-                let drained: Vec<Drained> = client.get(&format!("/api/nodes/{name}/drain")).await?;
+            Verb::Drain { name, with_data, dry_run: true, .. } => {
+                let data_move = plan_data_move(&client, &name, with_data).await?;
+                let drained = drain_effects(&client, &name, data_move.as_ref()).await?;
                 print(&effects(&name, &drained, false))?;
                 say_outages(&name, &drained);
                 say_irreplaceable(&client, &name).await;
                 say_registered(&client, &name).await;
                 Ok(())
             }
-            Verb::Drain { name, why, yes, wait, .. } => {
-                let drained: Vec<Drained> = client.get(&format!("/api/nodes/{name}/drain")).await?;
+            Verb::Drain { name, why, with_data, yes, wait, .. } => {
+                let data_move = plan_data_move(&client, &name, with_data).await?;
+                let drained = drain_effects(&client, &name, data_move.as_ref()).await?;
                 if say_outages(&name, &drained) && !yes && can_ask() {
                     confirm(&format!("Drain node {name}?"))?;
+                }
+                if let Some(data_move) = data_move {
+                    data_move.run(&client, yes).await.map_err(|failure| not_drained(&name, &failure))?;
                 }
                 let since = order(&client, &name, "drain", why).await?;
                 say(effects(&name, &drained, false).trim_end());
@@ -177,8 +190,12 @@ impl Node {
                 say(format!("The tags of node {name} are set."));
                 Ok(())
             }
-            Verb::Remove { name, yes, keep_keys, keep_tokens, wait } => {
-                let drained = check_data(&client, &name, yes).await;
+            Verb::Remove { name, with_data, yes, keep_keys, keep_tokens, wait } => {
+                let data_move = plan_data_move(&client, &name, with_data).await?;
+                if let Some(data_move) = &data_move {
+                    data_move.run(&client, yes).await.map_err(|failure| not_drained(&name, &failure))?;
+                }
+                let drained = check_data(&client, &name, data_move.as_ref(), yes).await;
                 if let Err(failure) = &drained
                     && failure.code != Code::NotFound
                 {
@@ -201,16 +218,39 @@ impl Node {
     }
 }
 
+async fn plan_data_move(client: &Client, name: &Name, with_data: bool) -> Result<Option<DataMove>, Failure> {
+    if !with_data {
+        return Ok(None);
+    }
+    DataMove::plan(client, MoveSource::Node(name.clone()), None).await.map(Some)
+}
+
+fn not_drained(name: &Name, failure: &Failure) -> Failure {
+    Failure::new(failure.code, format!("{failure}\n  node {name} keeps its other instances"))
+}
+
+/// The effects of a drain on the instances that do not move with their data.
+async fn drain_effects(client: &Client, name: &Name, moved: Option<&DataMove>) -> Result<Vec<Drained>, Failure> {
+    let mut drained: Vec<Drained> = client.get(&format!("/api/nodes/{name}/drain")).await?;
+    drained.retain(|drained| !moved.is_some_and(|moved| moved.includes(&drained.instance)));
+    Ok(drained)
+}
+
 /// The effects of a removal. Refuses a node with the data of instances, unless `yes`.
-async fn check_data(client: &Client, name: &Name, yes: bool) -> Result<Vec<Drained>, Failure> {
-    let drained: Vec<Drained> = client.get(&format!("/api/nodes/{name}/drain")).await?;
+async fn check_data(
+    client: &Client,
+    name: &Name,
+    moved: Option<&DataMove>,
+    yes: bool,
+) -> Result<Vec<Drained>, Failure> {
+    let drained = drain_effects(client, name, moved).await?;
     let with_data = drained.iter().filter(|drained| drained.effect == Effect::Stops);
     let with_data: Vec<String> = with_data.map(|drained| drained.instance.to_string()).collect();
     if !with_data.is_empty() && !yes {
         let all = with_data.join(", ");
         let message = format!(
-            "node {name} has the data of {all}\n  to start an instance elsewhere without its data, run `regrow group move \
-             {} --to NODE`; to remove the node all the same, add --yes",
+            "node {name} has the data of {all}\n  to move it first, add --with-data; to start an instance elsewhere without its \
+             data, run `regrow group move {} --to NODE`; to remove the node all the same, add --yes",
             with_data[0]
         );
         return Err(Failure::new(Code::Refused, message));
@@ -306,6 +346,9 @@ fn say_outages(node: &Name, drained: &[Drained]) -> bool {
     let groups: BTreeSet<&Name> = last.map(|drained| &drained.instance.group).collect();
     for group in &groups {
         say(format!("Warning: group {group} and all that depends on it is down while node {node} is drained."));
+    }
+    if drained.iter().any(|drained| drained.takes_group_down && drained.effect == Effect::Stops) {
+        say("With --with-data, instances move to another node together with their data.");
     }
     !groups.is_empty()
 }

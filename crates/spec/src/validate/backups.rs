@@ -4,7 +4,7 @@ use super::super::diagnostic::Wrongs;
 use super::super::tree::At;
 use super::field;
 use regrow_model::limits::BACKUP_INTERVAL_MIN;
-use regrow_model::spec::{BackupTarget, Backups, TextOrSecret};
+use regrow_model::spec::{BackupTarget, Backups, Group, GroupBackup, TextOrSecret};
 
 /// Variables that only a secret may set, because every reader of the cluster sees the spec.
 const SECRET_VARIABLES: [&str; 2] = ["AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"];
@@ -25,6 +25,22 @@ pub(super) fn check(backups: &Backups, at: &At<'_>, wrong: &mut Wrongs) {
     }
     for (name, value) in &backups.environment {
         check_variable(name, value, &at.get("environment").get(name), wrong);
+    }
+}
+
+pub(super) fn check_group(group: &Group, at: &At<'_>, wrong: &mut Wrongs) {
+    if let Some(GroupBackup::Command(backup)) = &group.backup {
+        let at = at.get("backup").get("command");
+        if backup.command.is_empty() {
+            wrong.value(&at, "the command is empty", "name a program and its arguments: `[redis-cli, save]`");
+        }
+        field::command(&at, &backup.command, wrong);
+    }
+    let Some(delay) = group.restore_lost_after else { return };
+    let at = at.get("restore_lost_after");
+    field::positive(&at, delay, wrong);
+    if group.backup == Some(GroupBackup::Enabled(false)) {
+        wrong.key(&at, "`restore_lost_after` needs backups", "remove it, or `backup: false`");
     }
 }
 

@@ -7,7 +7,7 @@ use super::{Written, container, field};
 use regrow_model::limits::{COMMAND_WORDS_MAX, GROUP_NAME_LENGTH_MAX};
 use regrow_model::spec::command::{ExpandError, GIVEN, expand};
 use regrow_model::spec::quoted::quoted;
-use regrow_model::spec::{EnvironmentValue, Group, GroupBackup, LinkVariable, Provider, inline_secret};
+use regrow_model::spec::{EnvironmentValue, Group, LinkVariable, Provider, inline_secret};
 use regrow_model::{Kind, Name};
 use std::collections::BTreeMap;
 
@@ -40,6 +40,7 @@ pub(super) fn check(name: &Name, group: &Group, at: &At<'_>, written: &Written<'
     }
     once(group, at, wrong);
     placement(group, at, wrong);
+    super::backups::check_group(group, at, wrong);
     change(group, at, wrong);
     canary(group, &at.get("update").get("canary"), wrong);
     field::span(&at.get("drain"), group.drain, wrong);
@@ -244,9 +245,6 @@ fn placement(group: &Group, at: &At<'_>, wrong: &mut Wrongs) {
         let at = data.index(index);
         field::path(&at, path, wrong);
         placeholders(path, None, &at, wrong);
-    }
-    if let Some(GroupBackup::Command(backup)) = &group.backup {
-        field::command(&at.get("backup").get("command"), &backup.command, wrong);
     }
 }
 

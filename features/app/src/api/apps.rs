@@ -190,7 +190,9 @@ pub fn running(view: &View, app: &Name, this_node: Name) -> AppDetails {
         [NodeSelector::Name(node)] => Some(node.clone()),
         _ => view.assignments_of(name).next().map(|(_, assignment)| assignment.node.clone()),
     });
-    found.settings.node = Some(node.unwrap_or(this_node));
+    // After a move or a restore, the data is no longer on the node that `placement` names.
+    let data_node = groups.iter().find_map(|(name, _)| data::node_of_group(view, name)).cloned();
+    found.settings.node = Some(data_node.or(node).unwrap_or(this_node));
     found.settings.has_networks = groups.iter().any(|(_, group)| !group.spec.networks.is_empty());
     found.settings.is_private = network::is_in_use(view);
     found.settings.is_pinned =

@@ -6,6 +6,8 @@
 //! | `POST /api/backups/take`, `/verify` with a [`Selection`] | as for `/api/apply`; the listing has the result |
 //! | `POST /api/backups/restore/plan` with a [`RestoreRequest`] | [`RestorePlan`] |
 //! | `POST /api/backups/restore` with the same | as for `/api/apply`; the listing has the progress |
+//! | `POST /api/backups/move/plan` with a [`MoveRequest`] | [`MovePlan`] |
+//! | `POST /api/backups/move` with the same | as for a restore |
 //! | `POST /api/backups/download/plan` with a [`Download`] | the [`ListedBackup`] of each slot |
 //! | `POST /api/backups/download` with one that names a single backup | a tar archive |
 //! | `POST /api/backups/key` | the recovery key |
@@ -25,7 +27,9 @@ use regrow_api::access::{Refused, RequestContext, Target};
 use regrow_api::mount::{Api, Permission, read, usage};
 use regrow_api::wire::{Applied, Refusal};
 use regrow_control::access::{Access, Asked};
-use regrow_control::features::data_backup::restore::{self, BackupChoice, RestorePlan, RestoreRequest};
+use regrow_control::features::data_backup::restore::{
+    self, BackupChoice, MovePlan, MoveRequest, RestorePlan, RestoreRequest,
+};
 use regrow_control::features::data_backup::{self, BackupError, BackupListing, Request, Selection};
 use regrow_control::reconcile::Command;
 use regrow_model::app::Privilege;
@@ -43,6 +47,8 @@ const APPLY: Asked<'static> = Asked::Objects(Access::Write, Kind::Cluster);
 const PERMISSIONS: &[Permission] = &[
     // As a change, it is in the audit log.
     ("/api/backups/key", |_| Asked::Credentials(Access::Write)),
+    // The deployer of an app does not choose nodes.
+    ("/api/backups/move/*", |_| APPLY),
     ("/api/backups/*", |request| match request.access() {
         Access::Read => Asked::viewer_or(&READ_CLUSTER),
         Access::Write => Asked::App { access: Access::Write, name: None, otherwise: &APPLY },
@@ -67,6 +73,8 @@ pub(crate) fn api(agent: Agent) -> Api {
         .route("/api/backups/verify", run(BackupStep::Verify))
         .route("/api/backups/restore/plan", post(plan_restore))
         .route("/api/backups/restore", post(start_restore))
+        .route("/api/backups/move/plan", post(plan_move))
+        .route("/api/backups/move", post(start_move))
         .route("/api/backups/download/plan", post(plan_download))
         .route("/api/backups/download", post(send_download))
         .route("/api/backups/key", post(show_key))
@@ -105,6 +113,15 @@ async fn start_restore(
 ) -> Changed {
     let request = permitted_restore(&agent, &context, read(body)?).await?;
     change(&agent, &context, Request::Restore(request)).await
+}
+
+async fn plan_move(State(agent): State<Agent>, body: Bytes) -> Result<Json<MovePlan>, Refusal> {
+    let request: MoveRequest = read(body)?;
+    Ok(Json(agent.report(move |snapshot| restore::plan_move(&snapshot.view, &request)).await?.map_err(refused)?))
+}
+
+async fn start_move(State(agent): State<Agent>, Extension(context): Extension<RequestContext>, body: Bytes) -> Changed {
+    change(&agent, &context, Request::Move(read(body)?)).await
 }
 
 async fn plan_download(

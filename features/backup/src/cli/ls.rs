@@ -60,7 +60,7 @@ fn summary(listing: &BackupListing) -> String {
     for (name, restore) in listing.restores.iter().filter(|(_, restore)| restore.phase != RestorePhase::Done) {
         let state = if restore.is_active() { "is running" } else { "has failed" };
         let problem = restore.problem.as_ref().map(|problem| format!(": {}", plain(problem))).unwrap_or_default();
-        text += &format!("The restore of {name} from {} {state}{problem}\n", restore.at.utc());
+        text += &format!("The {} of {name} from {} {state}{problem}\n", restore.noun(), restore.at.utc());
     }
     text
 }

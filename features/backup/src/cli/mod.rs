@@ -1,8 +1,11 @@
 mod download;
 mod ls;
+mod moving;
 mod restore;
 mod run;
 mod wait;
+
+pub use moving::DataMove;
 
 use crate::api::backups::BACKUPS;
 use clap::{Args, Subcommand};

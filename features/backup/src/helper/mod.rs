@@ -80,6 +80,7 @@ fn carry_out(input: HelperInput) -> Result<Outcome, OrderError> {
             parent.as_deref(),
         ),
         Operation::Verify { backup, contents, .. } => maintenance::verify(&restic, &tree, &scratch, &backup, &contents),
+        Operation::Unlock => restic.run_without_output(&mut restic.command(["unlock"])).map(|()| Outcome::Done),
         Operation::Prune { expired } => maintenance::prune(&mut restic, &expired),
         Operation::Fetch { backup, contents, suffix, mode, .. } => {
             fetch::fetch(&mut restic, &tree, &backup, &contents, &paths, &suffix, mode)

@@ -6,6 +6,7 @@ use regrow_agent::task::TaskSet;
 use regrow_agent::{Agent, Ticker};
 use regrow_api::AgentError;
 use regrow_control::features::data_backup::Request;
+use regrow_control::features::data_backup::restore::due_restore;
 use regrow_control::features::data_backup::schedule::{self, Schedule};
 use regrow_model::backup::Restore;
 use regrow_model::view::TableVersion;
@@ -62,8 +63,13 @@ impl Running {
         if is_idle {
             return Ok((inputs, PERIOD));
         }
-        let planned = agent.report(|snapshot| (schedule::plan(&snapshot.view, now()), active_restores(&snapshot.view)));
-        let (schedule, restores) = planned.await?;
+        let plan = |view: &View| (schedule::plan(view, now()), active_restores(view), due_restore(view, now()));
+        let (schedule, restores, automatic) = agent.report(move |snapshot| plan(&snapshot.view)).await?;
+        if let Some(request) = automatic
+            && let Err(error) = access::record(agent, Request::Restore(request)).await
+        {
+            tracing::debug!("cannot start the restore of a lost node's data: {error}");
+        }
         let wait = schedule.recheck_at.map_or(PERIOD, |at| at.since(now()).min(PERIOD));
         self.start_restores(agent, restores);
         self.start_steps(agent, schedule).await;
@@ -85,6 +91,10 @@ impl Running {
     fn start_restores(&mut self, agent: &Agent, restores: Vec<(Name, Restore)>) {
         for (name, wanted) in restores {
             if self.restores.get(&name).is_some_and(|(cause, _)| *cause == wanted.cause) {
+                continue;
+            }
+            // A move is not urgent, and an aborted step leaves a lock.
+            if wanted.moves_from.is_some() && wanted.instances.keys().any(|id| self.steps.contains_key(id)) {
                 continue;
             }
             // A backup must not see half of a restore, and a prune must not delete its backup.

@@ -1,6 +1,7 @@
 //! The background tasks.
 
 pub(crate) mod leader;
+mod moving;
 mod restore;
 mod snapshot;
 mod step;

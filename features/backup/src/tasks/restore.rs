@@ -1,7 +1,7 @@
-//! Leads one restore through its phases.
+//! Leads one restore or move through its phases.
 
-use super::POLL;
 use super::step::{self, RECORD_RETRY};
+use super::{POLL, moving};
 use crate::client::{access, dispatch};
 use crate::error::OrderError;
 use crate::order::{FetchMode, Operation, Order};
@@ -15,6 +15,7 @@ use regrow_model::{CauseId, Name, View};
 
 /// Ends when the restore with this cause has ended, or was replaced by another.
 pub(super) async fn drive(agent: Agent, name: Name, cause: CauseId) {
+    let mut first_pass = None;
     while let Some((restore, work)) = current(&agent, &name, &cause).await {
         if !restore.is_active() {
             return discard(&agent, &restore).await;
@@ -25,6 +26,17 @@ pub(super) async fn drive(agent: Agent, name: Name, cause: CauseId) {
                 continue;
             }
             Some(RestoreWork::Record(progress)) => Ok(progress),
+            Some(RestoreWork::Fetch) if restore.moves_from.is_some() => {
+                moving::first_pass(&agent, &restore).await.map(|passes| {
+                    first_pass = Some(passes);
+                    RestoreProgress::Fetched
+                })
+            }
+            // Each first pass serves once: a second pass changes the files that it describes.
+            Some(RestoreWork::CatchUp) => match first_pass.take() {
+                Some(first) => moving::second_pass(&agent, &restore, &first).await.map(RestoreProgress::CaughtUp),
+                None => Ok(RestoreProgress::Interrupted),
+            },
             Some(RestoreWork::Fetch) => {
                 let parts = restore.parts.iter().map(|part| fetch(&agent, &restore, part));
                 try_join_all(parts).await.map(|_| RestoreProgress::Fetched)

@@ -19,7 +19,16 @@ pub(super) async fn take(
     mode: CopyMode,
 ) -> Result<TakenSnapshot, OrderError> {
     let operation = Operation::Take { sources: slot.sources.clone(), parent, mode };
-    let taken = match dispatch::operate(agent, &slot.node, repository, operation).await? {
+    let mut outcome = dispatch::operate(agent, &slot.node, repository, operation.clone()).await;
+    // A prune that was killed has left its lock.
+    if matches!(outcome, Err(OrderError::Locked)) {
+        dispatch::operate(agent, repository.maintainer(&slot.node), repository, Operation::Unlock).await?;
+        outcome = dispatch::operate(agent, &slot.node, repository, operation).await;
+    }
+    if matches!(outcome, Err(OrderError::Full(_))) {
+        free_unused_room(agent, slot, repository).await;
+    }
+    let taken = match outcome? {
         Outcome::Taken(taken) if is_valid(&taken) => taken,
         _ => return Err(OrderError::Node { node: slot.node.clone(), why: "it names no snapshot".to_owned() }),
     };
@@ -44,6 +53,14 @@ pub(super) async fn expire(
         id: taken.id.clone(),
     };
     access::record(agent, Request::Expire(snapshot)).await
+}
+
+/// The part that a snapshot has written before it ran out of room would keep the disk nearly full.
+async fn free_unused_room(agent: &Agent, slot: &DataSlot, repository: &RepositoryAddress) {
+    let operation = Operation::Prune { expired: Vec::new() };
+    if let Err(error) = dispatch::operate(agent, repository.maintainer(&slot.node), repository, operation).await {
+        tracing::warn!("{}: cannot delete the files of its unfinished snapshot: {error}", slot.id);
+    }
 }
 
 fn is_valid(taken: &TakenSnapshot) -> bool {

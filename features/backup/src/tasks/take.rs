@@ -1,9 +1,9 @@
 //! Makes one backup: of running instances, or in two passes with a stop between them.
 
 use super::{POLL, STOPPED_TIME_MAX, snapshot, step};
-use crate::client::{access, dispatch};
+use crate::client::access;
 use crate::error::OrderError;
-use crate::order::{CopyMode, Operation, TakenSnapshot, Undumped};
+use crate::order::{CopyMode, TakenSnapshot, Undumped};
 use regrow_agent::Agent;
 use regrow_control::features::data_backup::method::BackupMethod;
 use regrow_control::features::data_backup::schedule::DueStep;
@@ -30,9 +30,6 @@ pub(super) async fn run(agent: &Agent, due: &DueStep, parent: Option<String>) ->
     step::prepare(agent, due.maintainer(), due.node(), &due.repository, parent.is_some()).await?;
     let stops = method(agent, due).await?.stops;
     let made = if stops.is_empty() { live(agent, due, parent).await } else { stopped(agent, due, parent, stops).await };
-    if matches!(made, Err(OrderError::Full(_))) {
-        free_unused_room(agent, due).await;
-    }
     let NewBackup { taken, at, not_stopped } = made?;
     let problem = match (not_stopped, &taken.undumped) {
         (Some(why), _) => Some(format!("it cannot stop now, so its data was copied while it ran: {why}")),
@@ -111,13 +108,5 @@ async fn until_stopped(agent: &Agent, stop: &Request, instances: BTreeSet<Instan
             StopProgress::Stopping => tokio::time::sleep(POLL).await,
             StopProgress::Stopped => return Ok(()),
         }
-    }
-}
-
-/// The part that a backup has written before it ran out of room would keep the disk nearly full.
-async fn free_unused_room(agent: &Agent, due: &DueStep) {
-    let operation = Operation::Prune { expired: Vec::new() };
-    if let Err(error) = dispatch::operate(agent, due.maintainer(), &due.repository, operation).await {
-        tracing::warn!("{}: cannot delete the files of its unfinished backup: {error}", due.slot.id);
     }
 }

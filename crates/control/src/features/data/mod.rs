@@ -42,6 +42,13 @@ pub fn removed_app<'a>(view: &'a View, name: &Name) -> Option<&'a RemovedApp> {
     removed_apps(view).find(|app| app.name == *name || app.renamed.as_ref() == Some(name))
 }
 
+/// The node with the data of a group's first slot, if the group still has data.
+pub fn node_of_group<'a>(view: &'a View, group: &Name) -> Option<&'a Name> {
+    view.groups.get(group).filter(|wanted| wanted.spec.has_data())?;
+    let data = of(view, &InstanceId { group: group.clone(), slot: 0 }).filter(|data| !data.claimed)?;
+    Some(&data.value.node)
+}
+
 /// The removed apps that have left data, once for each of their slots.
 pub(crate) fn removed_apps(view: &View) -> impl Iterator<Item = &RemovedApp> {
     all(view).filter_map(|(_, data)| data.value.removed_app.as_deref())

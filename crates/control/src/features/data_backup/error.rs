@@ -19,7 +19,7 @@ pub enum BackupError {
     #[error("none of this data is on a lost node, so nothing was changed; to return to a backup, leave out --lost")]
     NothingLost,
     #[error(
-        "the data of {0} is being restored: see `regrow backup ls`; if that restore is stuck, restore all its data again"
+        "the data of {0} is being restored or moved: see `regrow backup ls`; if that restore is stuck, restore all its data again"
     )]
     Restoring(InstanceId),
     #[error("the backup of {instance} is on {node}, which does not respond: start it, or choose another with --backup")]
@@ -27,15 +27,29 @@ pub enum BackupError {
     #[error("the data of {instance} is on {node}, which does not respond: try again when it is back or has failed")]
     DataUnreachable { instance: InstanceId, node: Name },
     #[error(
-        "no node can take {0}: it needs a ready one within its `placement`, and a control node for an off-site backup"
+        "no node can take {0}: it needs a ready one within its `placement`, and a control node for a dump or an off-site backup"
     )]
     NoNode(InstanceId),
     #[error("{copy} is no deployed copy of {original}: deploy one first, with `regrow deploy --as NAME`")]
     NoCopy { copy: Name, original: Name },
     #[error("the cluster is paused")]
     Paused,
-    #[error("its app is being deployed")]
-    Deploying,
+    #[error("a deploy of {0} is running")]
+    Deploying(Name),
+    #[error("{0} has no data that Regrow can move: `regrow data ls` lists all data")]
+    NothingToMove(InstanceId),
+    #[error(
+        "the data of {instance} is on {node}, which does not respond: start it, or use `regrow backup restore --lost`"
+    )]
+    SourceUnreachable { instance: InstanceId, node: Name },
+    #[error(
+        "{instance} and {group} have a `placement` on the same node, and {group} has no data to move with: remove that `placement` first, or deploy a Compose file with --spread"
+    )]
+    PinnedTogether { instance: InstanceId, group: Name },
+    #[error("there is no node `{0}`: `regrow node ls` lists the nodes")]
+    NoSuchNode(Name),
+    #[error("no node can take the data of {instance}: {reasons}")]
+    NoTarget { instance: InstanceId, reasons: String },
     #[error("{0} is not healthy")]
     Unhealthy(InstanceId),
     #[error("the backups or the nodes have changed since the plan was shown: run the command again")]

@@ -2,7 +2,7 @@
 
 use super::catalog::{StepReport, TemporarySnapshot};
 use super::error::BackupError;
-use super::restore::{self, RestoreProgress, RestoreRequest};
+use super::restore::{self, MoveRequest, RestoreProgress, RestoreRequest};
 use super::slot::Selection;
 use super::stop;
 use regrow_model::backup::{BackupCatalog, BackupStep, RecoveryKey};
@@ -30,6 +30,8 @@ pub enum Request {
     Report(StepReport),
     /// A user starts a restore.
     Restore(RestoreRequest),
+    /// A user starts a move.
+    Move(MoveRequest),
     /// The restore with this name and this cause has advanced.
     Advance(Name, CauseId, RestoreProgress),
 }
@@ -52,6 +54,7 @@ impl Request {
             Request::Expire(snapshot) => Ok(put_all([snapshot.expire(view)])),
             Request::Report(report) => Ok(report.record(view, cause, now)),
             Request::Restore(request) => restore::start(view, request, cause, now),
+            Request::Move(request) => restore::start_move(view, request, cause, now),
             Request::Advance(name, started_by, progress) => Ok(restore::advance(view, name, started_by, progress, now)),
         }
     }

@@ -98,10 +98,7 @@ impl DueStep {
 
     /// The control node that creates, verifies and prunes the repository.
     pub fn maintainer(&self) -> &Name {
-        match &self.repository.place {
-            BackupPlace::Node(node) => node,
-            BackupPlace::Offsite(_) => &self.slot.node,
-        }
+        self.repository.maintainer(&self.slot.node)
     }
 }
 
@@ -147,7 +144,9 @@ impl SlotPlanner<'_> {
         };
         // An earlier repository comes first, because the current one always has more.
         let repository = self.catalog.repositories.iter().find(needs_pruning)?;
-        let regular = self.catalog.pruned_at.after(self.settings.verify_every.0.min(PRUNE_INTERVAL_MAX));
+        // A repository without backups has only the snapshots of a move.
+        let interval = if repository.backups.is_empty() { Duration::ZERO } else { self.settings.verify_every.0 };
+        let regular = self.catalog.pruned_at.after(interval.min(PRUNE_INTERVAL_MAX));
         self.step(repository.address.clone(), Work::Prune(repository.expired.clone()), Some(regular))
     }
 
@@ -160,7 +159,8 @@ impl SlotPlanner<'_> {
         if request.is_some() {
             return Some(step);
         }
-        let regular = regular.filter(|_| self.slot.is_backed_up && responds(self.view, step.node()))?;
+        let is_scheduled = self.slot.is_backed_up || kind == BackupStep::Prune;
+        let regular = regular.filter(|_| is_scheduled && responds(self.view, step.node()))?;
         Some(DueStep { at: self.retry_at(kind).unwrap_or(regular), ..step })
     }
 

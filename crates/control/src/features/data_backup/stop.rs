@@ -9,7 +9,7 @@ use regrow_model::desired::{Assignment, Goal};
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
 use regrow_model::observed::Phase;
-use regrow_model::{CauseId, InstanceId, Key, Kind, Recorded, Ref, Time, View};
+use regrow_model::{CauseId, InstanceId, Key, Kind, Name, Recorded, Ref, Time, View};
 use std::collections::BTreeSet;
 
 /// How far some instances are that must not run.
@@ -74,6 +74,14 @@ pub(super) fn instance(view: &View, id: &InstanceId, cause: &CauseId, now: Time)
     Some(Change::Put(Record::Assignment(id.clone(), Box::new(next))))
 }
 
+/// A stop could fail the release command or the checks of a release.
+pub(super) fn check_not_deploying(view: &View, group: &Name) -> Result<(), BackupError> {
+    match App::owning(view, &Ref::new(Kind::Group, group)).filter(|app| app.state.rollout.is_some()) {
+        Some(app) => Err(BackupError::Deploying(app.name.clone())),
+        None => Ok(()),
+    }
+}
+
 /// Nobody watches a regular backup. So it stops one replica at a time, and disturbs no deploy and no recovery.
 fn check_safe(view: &View, instances: &BTreeSet<InstanceId>, now: Time) -> Result<(), BackupError> {
     let running = instances.iter().filter(|id| is_running(view, id));
@@ -82,10 +90,7 @@ fn check_safe(view: &View, instances: &BTreeSet<InstanceId>, now: Time) -> Resul
         if is_paused(view, now) || view.halt.is_some() {
             return Err(BackupError::Paused);
         }
-        let app = App::owning(view, &Ref::new(Kind::Group, name));
-        if group.spec.once || app.is_some_and(|app| app.state.rollout.is_some()) {
-            return Err(BackupError::Deploying);
-        }
+        check_not_deploying(view, name)?;
         let mut replicas = view.assignments_of(name).map(|(id, _)| id).filter(|id| id.slot < group.spec.size);
         if let Some(id) = replicas.find(|id| is_held(view, id) || !view.is_healthy(id)) {
             return Err(BackupError::Unhealthy(id.clone()));

@@ -1,6 +1,6 @@
 //! The schedule, the backups that stay, and the phases of a restore.
 
-use super::restore::{BackupChoice, RestoreProgress, RestoreRequest, RestoreWork, next_work};
+use super::restore::{BackupChoice, MoveRequest, MoveSource, RestoreProgress, RestoreRequest, RestoreWork, next_work};
 use super::schedule::{DueStep, Work};
 use super::*;
 use crate::apply::{self, OrderError};
@@ -10,11 +10,12 @@ use regrow_model::backup::{
     BackupContent, BackupPlace, BackupStep, DataBackup, DatabaseEngine, Integrity, ListedBackup, RestorePhase,
     Verification,
 };
+use regrow_model::desired::NodeGoal;
 use regrow_model::event::EventKind;
 use regrow_model::feature::Feature;
 use regrow_model::key::Record;
 use regrow_model::observed::{self, Phase};
-use regrow_model::{Action, Name, Time};
+use regrow_model::{Action, Name, Standing, Time};
 use std::time::Duration;
 
 const MINUTE: Duration = Duration::from_secs(60);
@@ -382,4 +383,117 @@ fn a_reported_location_cannot_lead_out_of_the_data() {
     world.put(Record::Data(id("db-0"), data));
     hours(&mut world, 1, 10);
     assert!(backups(&world).is_empty());
+}
+
+fn move_of(slot: &str, to: Option<Name>) -> MoveRequest {
+    MoveRequest { source: MoveSource::Instance(id(slot)), to, confirmed: None }
+}
+
+fn caught_up(world: &World) -> RestoreProgress {
+    RestoreProgress::CaughtUp(world.view.restores.values().next().expect("a move").parts.clone())
+}
+
+#[test]
+fn a_move_takes_all_users_of_the_data_along_and_starts_them_only_on_the_last_copy() {
+    let on_one = "db: {command: [v1], data: [tables]}, report: {command: [v1], data: [tables/daily, reports]}";
+    let mut world = running(2, "", &on_one.replace("[v1],", "[v1], placement: {nodes: [n1, n9]},"));
+    let refusal = restore::plan_move(&world.view, &move_of("db-0", None)).expect_err("it may not use n2");
+    assert_eq!(refusal.to_string(), "no node can take the data of db-0: n2 is outside the `placement` of db");
+    apply(&mut world, "", &on_one.replace("[v1],", "[v1], placement: {nodes: [n1]},"));
+    let warnings = restore::plan_move(&world.view, &move_of("db-0", None)).expect("a pin holds nothing").warnings;
+    assert!(warnings[0].starts_with("the `placement` of db still names n1: name n2 there"), "{warnings:?}");
+
+    request(&mut world, Request::Move(move_of("db-0", None))).expect("it starts");
+    let copied = world.view.restores[&name("db")].parts.iter().flat_map(|part| part.contents.keys().cloned());
+    assert_eq!(Vec::from_iter(copied), ["/srv/tables", "/srv/reports"]);
+    assert!(request(&mut world, Request::Move(move_of("report-0", None))).is_err(), "it is moving");
+    advance(&mut world, RestoreProgress::Fetched);
+    let too_early = caught_up(&world);
+    advance(&mut world, too_early);
+    world.pass(MINUTE);
+    assert_eq!(next(&world), Some(RestoreWork::CatchUp));
+
+    advance(&mut world, RestoreProgress::Interrupted);
+    world.pass(MINUTE);
+    assert!(runs(&world, "db-0") && runs(&world, "report-0"));
+    assert_eq!(home(&world, "db-0"), name("n1"));
+    for progress in [RestoreProgress::Fetched, caught_up(&world), RestoreProgress::Replaced] {
+        assert_eq!(world.view.instances[&id("db-0")].node, name("n1"));
+        advance(&mut world, progress);
+        world.pass(MINUTE);
+    }
+    for slot in [id("db-0"), id("report-0")] {
+        assert!(world.view.is_healthy(&slot));
+        assert_eq!(world.view.instances[&slot].node, name("n2"));
+    }
+}
+
+#[test]
+fn a_move_fails_if_its_source_fails_or_the_data_changes_and_never_targets_other_data() {
+    let replicas = "db: {command: [v1], size: 2, data: [tables], placement: {spread: node}}";
+    let world = running(2, "", replicas);
+    let refusal = restore::plan_move(&world.view, &move_of("db-0", None)).expect_err("both nodes have data");
+    assert!(refusal.to_string().ends_with("has the data of db-1 at the same paths"), "{refusal}");
+
+    type Change = fn(&mut World);
+    let changes: [(Change, &str); 2] = [
+        (|world| world.lose(home(world, "db-0").as_str()), "has failed"),
+        (|world| apply(world, "", "db: {command: [v2], data: [tables, more]}"), "/srv/more was added"),
+    ];
+    for (change, expected) in changes {
+        let mut world = running(3, "", DB);
+        request(&mut world, Request::Move(move_of("db-0", None))).expect("it starts");
+        change(&mut world);
+        advance(&mut world, RestoreProgress::Fetched);
+        world.pass(MINUTE);
+        let progress = caught_up(&world);
+        advance(&mut world, progress);
+        let Some(RestoreWork::Record(RestoreProgress::Failed(why))) = next(&world) else { panic!("{expected}") };
+        assert!(why.contains(expected), "{why}");
+    }
+}
+
+#[test]
+fn lost_data_is_restored_by_itself_only_with_the_key_and_after_its_delay() {
+    let groups = "db: {command: [v1], data: [tables], restore_lost_after: 10m}";
+    for (groups, is_drained, is_expected) in [(DB, false, false), (groups, true, false), (groups, false, true)] {
+        let mut world = running(3, "backups: {}", groups);
+        hours(&mut world, 1, 10);
+        let lost = home(&world, "db-0");
+        if is_drained {
+            let cause = world.cause();
+            let drain = apply::node_goal(&world.view, &lost, Some(NodeGoal::Drain), None, &cause, world.now);
+            world.commit(drain.expect("it is drained"));
+        }
+        world.lose(lost.as_str());
+        let failed = observed::Member {
+            standing: Standing::Failed,
+            incarnation: 1,
+            address: "10.0.0.1:7946".to_owned(),
+            tags: Default::default(),
+            agent: true,
+            worker: false,
+            listing: None,
+            by: name("n1"),
+            why: String::new(),
+            since: world.now,
+            confirmed: Some(world.now),
+            overruled: false,
+            cause: world.cause(),
+        };
+        world.put(Record::Member(lost, Box::new(failed)));
+        assert_eq!(restore::due_restore(&world.view, world.now.after(MINUTE * 9)), None);
+        world.now = world.now.after(MINUTE * 10);
+        let due = restore::due_restore(&world.view, world.now);
+        assert_eq!(due.is_some(), is_expected, "{groups}, drained: {is_drained}");
+        let Some(due) = due else { continue };
+
+        request(&mut world, Request::Restore(due)).expect("it starts");
+        assert_eq!(restore::due_restore(&world.view, world.now), None);
+        advance(&mut world, RestoreProgress::Failed("no room".into()));
+        assert_eq!(restore::due_restore(&world.view, world.now.after(MINUTE)), None);
+        assert!(restore::due_restore(&world.view, world.now.after(HOUR)).is_some());
+        world.pause(None);
+        assert_eq!(restore::due_restore(&world.view, world.now.after(HOUR)), None);
+    }
 }

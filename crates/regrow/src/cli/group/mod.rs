@@ -3,12 +3,14 @@ mod cost;
 use super::apply::until_healthy;
 use clap::{Args, Subcommand};
 use regrow_api::wire::{Applied, Move, Replace, Scale};
+use regrow_backup::cli::DataMove;
 use regrow_client::confirm::{can_ask, confirm};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, print, print_json, say};
 use regrow_client::format;
 use regrow_client::target::Target;
 use regrow_control::features::app::DeployDetails;
+use regrow_control::features::data_backup::restore::MoveSource;
 use regrow_control::status::Status;
 use regrow_model::{InstanceId, Kind, Name};
 use serde_json::{Value, json};
@@ -76,10 +78,14 @@ enum Verb {
         name: Name,
     },
     Cost(cost::Cost),
-    /// Start an instance with `data` on another node, without its data
+    /// Start an instance with `data` on another node, with or without its data
     ///
-    /// For an instance whose node is lost for good, or after you have copied the
-    /// data yourself. The data on the old node stays there.
+    /// With --with-data, the data is copied while the instance runs, and the instance
+    /// stops only for the last changes. Without it, the instance starts on the files
+    /// that the new node has, or empty. The data on the old node stays there.
+    ///
+    /// Examples:
+    ///   regrow group move db-0 --to n3 --with-data
     #[command(verbatim_doc_comment)]
     Move {
         /// The instance, such as db-0
@@ -87,6 +93,9 @@ enum Verb {
         /// The node
         #[arg(long, value_name = "NODE")]
         to: Name,
+        /// Take its data along, and the instances that share it
+        #[arg(long)]
+        with_data: bool,
         /// Do not ask
         #[arg(long)]
         yes: bool,
@@ -105,7 +114,10 @@ struct Wait {
 impl Group {
     pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
         let client = target.client()?;
-        if let Verb::Move { instance, to, yes, wait } = &self.verb {
+        if let Verb::Move { instance, to, with_data, yes, wait } = &self.verb {
+            if *with_data {
+                return move_with_data(target, instance, to, *yes, wait).await;
+            }
             return move_instance(target, instance, to, *yes, wait).await;
         }
         let pull = matches!(self.verb, Verb::Replace { pull: true, .. });
@@ -170,13 +182,26 @@ impl Group {
     }
 }
 
+async fn move_with_data(target: &Target, id: &InstanceId, to: &Name, yes: bool, wait: &Wait) -> Result<(), Failure> {
+    let client = target.client()?;
+    let planned = DataMove::plan(&client, MoveSource::Instance(id.clone()), Some(to.clone())).await?;
+    let revision = planned.run(&client, yes).await?;
+    if revision.is_none() {
+        say(format!("Nothing to do: the data of {id} is on {to} already."));
+    }
+    match wait.wait {
+        Some(wait) => until_healthy(target, revision, wait).await,
+        None => Ok(()),
+    }
+}
+
 async fn move_instance(target: &Target, id: &InstanceId, to: &Name, yes: bool, wait: &Wait) -> Result<(), Failure> {
     if !yes {
         let effect = format!("{id} would start empty unless its files are on {to} already");
         if !can_ask() {
-            return Err(Failure::new(Code::Refused, format!("{effect}: add --yes")));
+            return Err(Failure::new(Code::Refused, format!("{effect}: add --yes, or --with-data to take them along")));
         }
-        confirm(&format!("{effect}. Go on?"))?;
+        confirm(&format!("{effect}; --with-data takes them along. Go on without them?"))?;
     }
     let wanted = Move { node: to.clone() };
     let applied: Applied = target.client()?.post(&format!("/api/instances/{id}/move"), &wanted).await?;

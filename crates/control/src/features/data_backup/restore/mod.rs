@@ -1,12 +1,20 @@
 //! Restores: choosing the backups (`choice`, `copy`), the plan that a user confirms (`plan`), and its phases (`progress`).
+//! `moves` and `automatic` start the same phases in other ways.
 
+mod automatic;
 mod choice;
 mod copy;
+mod moves;
+mod pins;
 mod plan;
 mod progress;
+mod target;
 
+pub use automatic::due_restore;
 pub(super) use choice::newest_usable;
 pub use choice::{BackupChoice, downloads};
+pub(super) use moves::start_move;
+pub use moves::{MovePlan, MoveRequest, MoveSource, PlannedMove, plan_move, source_of};
 pub use plan::{RestorePlan, RestoreRequest, plan};
 pub use progress::{RestoreProgress, RestoreWork, next_work};
 pub(super) use progress::{advance, start};
@@ -20,9 +28,13 @@ pub(crate) fn hold_reason(view: &View, id: &InstanceId) -> Option<String> {
     }
     let restore =
         view.restores.values().find(|restore| restore.holds_instances() && restore.instances.contains_key(id))?;
-    Some(match &restore.problem {
-        Some(problem) => format!("its data is being restored, which keeps failing: {problem}"),
+    let work = match restore.moves_from {
+        Some(_) => format!("its data is being moved to {}", restore.instances[id]),
         None => "its data is being restored from a backup".to_owned(),
+    };
+    Some(match &restore.problem {
+        Some(problem) => format!("{work}, which keeps failing: {problem}"),
+        None => work,
     })
 }
 

@@ -4,6 +4,7 @@ use super::super::error::BackupError;
 use super::super::slot::{DataSlot, Selection, contains, is_gone, responds, users_of};
 use super::choice::{BackupChoice, FoundBackup, candidates, check_reachable};
 use super::copy::Original;
+use super::{pins, target};
 use crate::features::data;
 use crate::features::data::listing::DataUse;
 use regrow_model::backup::{BackupContent, BackupPlace, DataBackup, Integrity, RestorePart, short_id};
@@ -98,7 +99,7 @@ pub fn plan(view: &View, request: &RestoreRequest) -> Result<RestorePlan, Backup
 }
 
 /// A folder is replaced with all that is inside, also with the files that were unpacked there for another slot.
-fn drop_nested(parts: &mut Vec<RestorePart>) {
+pub(super) fn drop_nested(parts: &mut Vec<RestorePart>) {
     let mut all = Vec::new();
     for part in parts.iter() {
         all.extend(part.contents.keys().map(|location| (part.node.clone(), location.clone())));
@@ -132,7 +133,14 @@ fn add_part(
     let users = users_of(view, &slot.node, &Vec::from_iter(contents.keys()));
     let is_offsite = matches!(repository.address.place, BackupPlace::Offsite(_));
     let node = if is_gone(view, &slot.node) {
-        let node = new_node(view, request, &users, is_offsite, plan).ok_or(BackupError::NoNode(slot.id.clone()))?;
+        // A worker gets the secrets and the files for loading a dump only with the instance.
+        let node = new_node(view, request, (&users, &slot.node), is_offsite || backup.has_dumps(), plan);
+        let node = node.ok_or(BackupError::NoNode(slot.id.clone()))?;
+        for warning in pins::warnings(view, &users, &slot.node, &node) {
+            if !plan.warnings.contains(&warning) {
+                plan.warnings.push(warning);
+            }
+        }
         plan.lost.extend(users.iter().map(|id| (id.clone(), slot.node.clone())));
         node
     } else if !responds(view, &slot.node) {
@@ -154,28 +162,24 @@ fn add_part(
     Ok(())
 }
 
-/// The node for slots that share data. It must not have the data of other slots at the same locations.
+/// The node for slots that share data. `needs_control_node`: a worker cannot get the backup, or cannot load it.
 fn new_node(
     view: &View,
     request: &RestoreRequest,
-    users: &[InstanceId],
-    is_offsite: bool,
+    (users, from): (&[InstanceId], &Name),
+    needs_control_node: bool,
     plan: &RestorePlan,
 ) -> Option<Name> {
-    let datasets = users.iter().filter_map(|id| data::of(view, id)).flat_map(|data| &data.value.datasets);
-    let locations = Vec::from_iter(datasets.map(|dataset| &dataset.location));
-    let chosen_before = users.iter().find_map(|id| plan.instances.get(id));
+    let locations = target::locations_of(view, users);
+    let neighbours = Vec::from_iter(users.iter().flat_map(|id| pins::together(view, &id.group, from)));
+    let mut chosen = plan.instances.iter().filter(|(id, _)| users.contains(id) || neighbours.contains(&&id.group));
+    let chosen_before = chosen.next().map(|(_, node)| node);
     let wanted = chosen_before.or(request.node.as_ref());
     let can_take = |node: &&Name| {
-        let no_tags = BTreeMap::new();
-        let tags = view.tags(node).unwrap_or(&no_tags);
-        let mut groups = users.iter().filter_map(|id| view.groups.get(&id.group));
-        let is_allowed = groups.all(|group| group.spec.placement.allows(node, tags));
-        let is_ready = responds(view, node) && !view.node_goals.contains_key(*node);
-        let reaches_backup = !is_offsite || !view.is_worker(node);
         let mut planned = plan.parts.iter().filter(|part| part.node == **node && !users.contains(&part.instance));
         let is_taken = planned.any(|part| locations.iter().any(|location| part.contents.contains_key(*location)));
-        is_allowed && is_ready && reaches_backup && !is_taken && users_of(view, node, &locations).is_empty()
+        let is_right_kind = !needs_control_node || !view.is_worker(node);
+        is_right_kind && !is_taken && target::check(view, users, from, node).is_ok()
     };
     let nodes = view.nodes.keys().filter(|node| wanted.is_none_or(|wanted| wanted == *node)).filter(can_take);
     nodes.min_by_key(|node| view.assignments.ids_on(node).len()).cloned()

@@ -3,9 +3,10 @@
 use super::super::error::BackupError;
 use super::super::slot::{contains, is_gone};
 use super::super::stop::{self, StopProgress};
+use super::moves;
 use super::plan::{RestoreRequest, plan};
 use crate::features::data;
-use regrow_model::backup::{Restore, RestorePhase, short_id};
+use regrow_model::backup::{Restore, RestorePart, RestorePhase, short_id};
 use regrow_model::data::DataState;
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
@@ -14,10 +15,12 @@ use regrow_model::observed::Data;
 use regrow_model::{CauseId, InstanceId, Name, Recorded, Ref, Time, View};
 
 /// The next work of a restore.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq)]
 pub enum RestoreWork {
     /// The nodes unpack the backups beside the data.
     Fetch,
+    /// The nodes copy the last changes of a move.
+    CatchUp,
     /// The nodes put them in place.
     Replace,
     /// Only the records change.
@@ -25,12 +28,16 @@ pub enum RestoreWork {
 }
 
 /// An event in a restore.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq)]
 pub enum RestoreProgress {
     /// All backups are unpacked, so the instances are to stop.
     Fetched,
     /// No instance runs, and none can start.
     Stopped,
+    /// The new nodes of a move have the data of the stopped instances, which these parts describe.
+    CaughtUp(Vec<RestorePart>),
+    /// A new leader knows nothing of a move's first pass. The instances run again while it repeats that.
+    Interrupted,
     /// All data is in place.
     Replaced,
     /// The work of its phase has failed, for this reason.
@@ -46,9 +53,13 @@ pub fn next_work(view: &View, restore: &Restore) -> Option<RestoreWork> {
         RestorePhase::Stopping if let Some(part) = lost => {
             record(RestoreProgress::Failed(format!("the node {} has failed", part.node)))
         }
+        RestorePhase::Stopping if let Some(obstacle) = moves::obstacle(view, restore) => {
+            record(RestoreProgress::Failed(obstacle))
+        }
         RestorePhase::Stopping => match StopProgress::of(view, restore.instances.keys()) {
             StopProgress::Unasked => record(RestoreProgress::Fetched),
             StopProgress::Stopping => None,
+            StopProgress::Stopped if restore.moves_from.is_some() => Some(RestoreWork::CatchUp),
             StopProgress::Stopped => record(RestoreProgress::Stopped),
         },
         RestorePhase::Replacing => Some(RestoreWork::Replace),
@@ -79,6 +90,7 @@ pub(in super::super) fn start(
     }
     let restore = Restore {
         app: request.selection.app.clone(),
+        moves_from: None,
         parts: plan.parts,
         instances: plan.instances,
         phase: RestorePhase::Fetching,
@@ -113,21 +125,31 @@ pub(in super::super) fn advance(
             recorded.changes.extend(known.instances.keys().filter_map(|id| stop::instance(view, id, cause, now)));
         }
         (RestorePhase::Stopping, RestoreProgress::Stopped) => restore.phase = RestorePhase::Replacing,
+        // Otherwise the next work finds out what has changed during the copy.
+        (RestorePhase::Stopping, RestoreProgress::CaughtUp(parts))
+            if next_work(view, known) == Some(RestoreWork::CatchUp) =>
+        {
+            restore.phase = RestorePhase::Replacing;
+            restore.parts.clone_from(parts);
+        }
+        (RestorePhase::Stopping, RestoreProgress::Interrupted) => restore.phase = RestorePhase::Fetching,
         (RestorePhase::Replacing, RestoreProgress::Replaced) => {
             restore.phase = RestorePhase::Done;
             restore.problem = None;
             recorded.changes.extend(known.instances.iter().filter_map(|(id, node)| adopt(view, known, id, node, now)));
-            recorded.events = events(known, EventKind::DataRestore, "its data is restored");
+            let message = if known.moves_from.is_some() { "its data is moved" } else { "its data is restored" };
+            recorded.events = events(known, EventKind::DataRestore, message);
         }
         (RestorePhase::Fetching | RestorePhase::Stopping, RestoreProgress::Failed(reason)) => {
             restore.phase = RestorePhase::Failed;
             restore.problem = Some(truncated_output(reason));
-            let message = format!("cannot restore its data, and has not changed it: {}", truncated_output(reason));
+            let message =
+                format!("cannot {} its data, and has not changed it: {}", known.noun(), truncated_output(reason));
             recorded.events = events(known, EventKind::BackupFailed, &message);
         }
         (RestorePhase::Replacing, RestoreProgress::Failed(reason)) if known.problem.is_none() => {
             restore.problem = Some(truncated_output(reason));
-            let message = format!("stays stopped until its restored data is in place: {}", truncated_output(reason));
+            let message = format!("stays stopped until its data is in place: {}", truncated_output(reason));
             recorded.events = events(known, EventKind::BackupFailed, &message);
         }
         _ => return Recorded::default(),
