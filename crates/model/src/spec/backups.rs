@@ -4,9 +4,8 @@ use super::TextOrSecret;
 use crate::duration::Span;
 use crate::limits;
 use schemars::JsonSchema;
-use serde::{Deserialize, Deserializer, Serialize, de};
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::fmt;
 
 /// Backups of all data, unless a group has `backup: false`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -47,7 +46,7 @@ pub struct BackupRetention {
 }
 
 /// `backup` of a group.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged)]
 pub enum GroupBackup {
     /// Whether its data is backed up. PostgreSQL and MySQL in containers are dumped, and all other files are copied.
@@ -59,7 +58,7 @@ pub enum GroupBackup {
 }
 
 /// The state of an instance while its files are copied.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum FileCopy {
     /// It keeps running.
@@ -115,33 +114,6 @@ impl GroupBackup {
     /// Whether the group gets regular backups.
     pub fn is_enabled(&self) -> bool {
         *self != GroupBackup::Enabled(false)
-    }
-}
-
-/// By hand, because the error of an untagged enum has no place in the file.
-impl<'de> Deserialize<'de> for GroupBackup {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<GroupBackup, D::Error> {
-        struct Visitor;
-        impl<'de> de::Visitor<'de> for Visitor {
-            type Value = GroupBackup;
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("true, false, `stop`, `files` or `{command: [PROGRAM, ARGUMENT]}`")
-            }
-            fn visit_bool<E: de::Error>(self, is_enabled: bool) -> Result<GroupBackup, E> {
-                Ok(GroupBackup::Enabled(is_enabled))
-            }
-            fn visit_str<E: de::Error>(self, text: &str) -> Result<GroupBackup, E> {
-                match text {
-                    "files" => Ok(GroupBackup::Copy(FileCopy::Files)),
-                    "stop" => Ok(GroupBackup::Copy(FileCopy::Stop)),
-                    _ => Err(E::invalid_value(de::Unexpected::Str(text), &self)),
-                }
-            }
-            fn visit_map<A: de::MapAccess<'de>>(self, map: A) -> Result<GroupBackup, A::Error> {
-                BackupCommand::deserialize(de::value::MapAccessDeserializer::new(map)).map(GroupBackup::Command)
-            }
-        }
-        deserializer.deserialize_any(Visitor)
     }
 }
 

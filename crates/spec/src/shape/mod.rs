@@ -276,6 +276,13 @@ impl Shapes {
             let has_machines = node.member("ec2").is_some() || node.member("provider").is_some_and(is_cloud);
             return &self.root["$defs"]["AnyGroup"]["anyOf"][usize::from(has_machines)];
         }
+        if schema["anyOf"][0]["$ref"] == "#/$defs/GroupBackup" {
+            return match &node.value {
+                Value::Scalar(_, Scalar::Flag(_)) => &self.root["$defs"]["GroupBackup"]["anyOf"][0],
+                Value::Scalar(..) => &self.root["$defs"]["FileCopy"],
+                Value::List(_) | Value::Map(_) => &self.root["$defs"]["BackupCommand"],
+            };
+        }
         let is_map =
             matches!(&node.value, Value::Map(members) if members.iter().any(|member| !member.node.is_nothing()));
         if is_map && schema["$ref"] == "#/$defs/EnvironmentValue" {
