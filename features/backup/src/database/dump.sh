@@ -90,27 +90,41 @@ mysql_connect() {
     fi
 }
 
-# Each database has a folder. A dump must not silently lack those that its user cannot see.
-mysql_check_visible() {
-    hidden=$(mysql_sql --execute "select -count(*) from information_schema.schemata
-        where schema_name not in ('information_schema', 'performance_schema', 'mysql', 'sys')")
+# Each database has a folder, also one that the user cannot see.
+mysql_database_count() {
+    folders=0
     for database in "$folder"/*/; do
         case ${database#"$folder"/} in
             '#'* | lost+found/ | performance_schema/ | mysql/ | sys/) ;;
-            *) hidden=$((hidden + 1)) ;;
+            *) folders=$((folders + 1)) ;;
         esac
     done
-    [ "$hidden" -le 0 ] || fail "root cannot log in, and $user may not read all databases"
+    echo $folders
 }
 
 mysql_dump() {
     mysql_connect
-    [ "$user" = root ] || mysql_check_visible
-    set -- --user="$user" --all-databases --single-transaction --routines --events --no-tablespaces --max-allowed-packet=1G
+    set -- --user="$user" --single-transaction --routines --events --no-tablespaces --max-allowed-packet=1G
     program=$(command -v mariadb-dump || echo mysqldump)
     case $("$program" --help) in
         *set-gtid-purged*) set -- "$@" --set-gtid-purged=OFF ;;
     esac
+    if [ "$user" = root ]; then
+        "$program" "$@" --all-databases
+        return
+    fi
+    # Only root could load a dump of all databases, because it sets global variables.
+    visible=$(mysql_sql --raw --execute "select schema_name from information_schema.schemata
+        where schema_name not in ('information_schema', 'performance_schema', 'mysql', 'sys')")
+    set -- "$@" --databases --
+    count=0
+    while IFS= read -r database && [ -n "$database" ]; do
+        set -- "$@" "$database"
+        count=$((count + 1))
+    done <<END
+$visible
+END
+    [ "$count" -ge "$(mysql_database_count)" ] || fail "root cannot log in, and $user may not read all databases"
     "$program" "$@"
 }
 
