@@ -9,10 +9,21 @@ for host in 1 2 3; do own_node $host; done
 worker 4
 write_app shop 'placement: {nodes: [n2]}'
 # At its stop, which is between the two passes, it adds a file, deletes one, and changes one without changing its size or its time.
+# SQLite's journal goes away too.
 cat >shop/run.sh <<'END'
 sqlite3 db.sqlite3 'pragma journal_mode = wal' 'create table if not exists orders (id integer primary key, code default (random()))'
 while echo 'insert into orders default values;'; do sleep 0.02; done | sqlite3 -cmd '.timeout 9000' db.sqlite3 &
-trap 'cd uploads; echo $REGROW_NODE >>stops; rm -f temporary; echo $REGROW_NODE >backdated; touch -d 2020-01-01 backdated; exit' TERM
+last_changes() {
+    wait
+    sqlite3 db.sqlite3 'insert into orders default values'
+    cd uploads
+    echo $REGROW_NODE >>stops
+    rm -f temporary
+    echo $REGROW_NODE >backdated
+    touch -d 2020-01-01 backdated
+    exit
+}
+trap last_changes TERM
 perl server.pl &
 wait
 END
@@ -25,6 +36,7 @@ inside 'touch uploads/temporary; echo n0 >uploads/backdated; touch -d 2020-01-01
 has_all_of() { # HOST: the app has all rows and files that it has left there
     local old=files$1/shop/shared rows
     is_healthy
+    exits 1 test -e "$old/db.sqlite3-wal"
     rows=$(sqlite3 "$old/db.sqlite3" 'select count(*) from orders')
     is "$(sqlite3 "$old/db.sqlite3" 'select count(*), total(code % 1000) from orders')" \
         sql "select count(*), total(code % 1000) from orders where id <= $rows"
@@ -45,6 +57,17 @@ echo '--- to a worker, and away from it by a drain'
 regrow group move shop-web-0 --to n4 --with-data
 soon is n4 places shop-web
 has_all_of 3
+backup now
+holder=$(newest repository.place.node)
+soon has verified backup ls
+soon is 0 count "${holder#n}" restic
+echo '--- a killed restic on a control node has left a lock, which the worker may not remove'
+repository=$holder/data-backups/repositories/shop-web-0
+RESTIC_PASSWORD=$(regrow backup key) restic -r "$repository" --no-cache check --read-data &
+until [ -n "$(find "$repository/locks" -type f ! -name '*tmp*')" ]; do kill -0 $!; done
+kill -KILL $!
+exits 137 wait $!
+backup now
 has 'moves from n4 to n[123], with its data' regrow node drain n4 --with-data --dry-run
 is n4 places shop-web
 regrow node drain n4 --with-data --wait 1m
@@ -59,7 +82,7 @@ has 'add --with-data' exits 3 regrow node remove n2
 regrow node remove n2 --with-data --keep-keys
 soon has 'n[13]' places shop-web
 has_all_of 2
-is 0 jq '.backups | length' <(backup ls --json)
+is 2 jq '.backups | length' <(backup ls --json)
 
 echo '--- without a command, after the loss of its node'
 regrow group move shop-web-0 --to n3 --with-data

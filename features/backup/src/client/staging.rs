@@ -80,7 +80,16 @@ impl Staging {
     /// Returns the folder with the files that this restore has fetched, which then count as incomplete.
     pub(crate) fn reopen(&self, suffix: &str) -> Result<PathBuf, OrderError> {
         self.check_fetched(suffix)?;
-        self.open().and_then(|own| fs::remove_file(own.path().join(FETCHED))).map_err(cannot("open", self.path()))?;
+        let reopened = || -> io::Result<()> {
+            let own = self.open()?;
+            fs::remove_file(own.path().join(FETCHED))?;
+            // SQLite would apply a journal that is gone from the next snapshot to the newer database.
+            for journal in self.names_in_backup().skip(1) {
+                if_exists(fs::remove_file(own.path().join(FILES).join(journal)))?;
+            }
+            Ok(())
+        };
+        reopened().map_err(cannot("open", self.path()))?;
         Ok(self.path().join(FILES))
     }
 
