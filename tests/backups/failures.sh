@@ -75,6 +75,9 @@ echo "--- missing data makes no backup"
 count=$(backup ls --json | jq '.backups | length')
 mv files1/shop/shared/uploads away
 has 'uploads is missing' exits 1 backup now
+mkdir files1/shop/shared/uploads
+has 'uploads was replaced by an empty one: mount its disk' exits 1 backup now
+rmdir files1/shop/shared/uploads
 is "$count" eval "backup ls --json | jq '.backups | length'"
 mv away files1/shop/shared/uploads
 

@@ -33,6 +33,12 @@ is "$before" group_pids shop-web
 inside 'rm uploads/large'
 soon is '' find n2/data-backups/repositories -size +1M
 
+echo '--- the old node has only an empty mount point'
+mv files1/shop/shared/uploads away
+mkdir files1/shop/shared/uploads
+has 'uploads was replaced by an empty one.*it stays on n1' exits 1 move
+mv -T away files1/shop/shared/uploads
+
 echo '--- another program writes'
 start 1 writer sh -c 'while date >files1/shop/shared/uploads/clock; do sleep 0.05; done'
 has 'files have changed although their instances were stopped' exits 1 move

@@ -250,7 +250,8 @@ pub enum RestorePhase {
     Fetching,
     /// The instances stop. A move then copies their last changes.
     Stopping,
-    /// The data is set aside, and the backups take its place. From here on the restore is repeated until it succeeds.
+    /// The data is set aside, and the backups take its place. From here on a restore is repeated until it succeeds.
+    /// A move can still fail, because its old node has all the data.
     Replacing,
     /// The instances may start.
     Done,

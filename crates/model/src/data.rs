@@ -35,6 +35,9 @@ pub struct Dataset {
     pub has_files: bool,
     /// It had no files at first, so all of them are the instance's.
     pub began_empty: bool,
+    /// A restore or a move has put it here, and no instance has started on it since. So it has no marker yet.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_restored: bool,
     /// The file system that holds it.
     pub file_system: FileSystem,
     /// The id of the user that the instance last ran as on it. The user of an image counts as root.
@@ -83,7 +86,8 @@ pub enum DataState {
 }
 
 /// The forms of data.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
 pub enum DataKind {
     /// A folder, or anything else that exists at a path.
     Folder,
@@ -94,7 +98,7 @@ pub enum DataKind {
 }
 
 /// A place where a workload keeps data.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DataLocation {
     /// An absolute path, or the name of a Docker volume.
     pub name: String,
@@ -103,7 +107,8 @@ pub struct DataLocation {
 }
 
 /// The data that a node must find at a location.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
 pub enum ExpectedData {
     /// The slot has never had data there. It is created, or adopted as it is.
     New,

@@ -36,6 +36,8 @@ pub(crate) enum OrderError {
     TargetMissing(String),
     #[error("{0} is missing; mount its disk, or restore it")]
     DataMissing(String),
+    #[error("its {location} {mismatch}")]
+    WrongData { location: String, mismatch: String },
     #[error("{0} is the top of a disk, and cannot be set aside; restore with `--to FOLDER`, and copy the files")]
     MountPoint(String),
     #[error("the unpacked backup beside {0} is gone; run `regrow backup restore` again")]

@@ -4,7 +4,9 @@ use crate::error::OrderError;
 use regrow_control::features::data_backup::DataSource;
 use regrow_control::features::data_backup::method::{NeededImage, Preparation};
 use regrow_control::features::group::one_off::OneOff;
+use regrow_model::InstanceId;
 use regrow_model::backup::{BackupContent, DatabaseEngine};
+use regrow_model::data::{DataLocation, ExpectedData};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -27,6 +29,8 @@ pub(crate) type FileTime = (i64, i64);
 pub(crate) enum Order {
     /// Work on a repository.
     Restic(RepositoryAccess, Operation),
+    /// Fails unless the node has the current data of this slot.
+    CheckData { instance: InstanceId, expected: Vec<(DataLocation, ExpectedData)> },
     /// Gets images onto the node.
     Pull(Vec<NeededImage>),
     /// Renames each location by appending `suffix`, and moves the files of [`Operation::Fetch`] to its place.
@@ -140,6 +144,7 @@ impl Order {
                 _,
                 Operation::Prepare { .. } | Operation::Verify { .. } | Operation::Unlock | Operation::Prune { .. },
             )
+            | Order::CheckData { .. }
             | Order::Pull(_) => Vec::new(),
         }
     }

@@ -12,7 +12,8 @@ use crate::clock::now;
 use crate::error::{error, io_error};
 use crate::provider::Providers;
 use crate::sandbox::LinkPolicy;
-use regrow_control::features::data::verdict::{Content, FoundData, Marking, identify, judge};
+use regrow_control::features::data::verdict::{Content, FoundData, Marking, Mismatch, identify, judge};
+use regrow_model::InstanceId;
 use regrow_model::data::{DataCheck, DataKind, DataLocation, Dataset, ExpectedData};
 use regrow_model::observed::{WorldError, WorldErrorKind};
 use std::path::PathBuf;
@@ -54,6 +55,17 @@ impl LocalData<'_> {
             self.verify_location(check, location, expected).await.map_err(|refusal| cannot_start(check, refusal))?;
         }
         Ok(())
+    }
+
+    /// Why a slot could not start on the data at a location, if it could not. Changes nothing.
+    pub async fn mismatch(
+        self,
+        instance: &InstanceId,
+        location: &DataLocation,
+        expected: &ExpectedData,
+    ) -> Result<Option<Mismatch>, WorldError> {
+        let (_, found) = self.look(instance, location, expected, LinkPolicy::RootOwned).await?;
+        Ok(judge(location.kind, expected, &found).err())
     }
 
     /// The data of a running instance. Data without a marker gets one, and nothing else changes.
@@ -168,12 +180,25 @@ impl LocalData<'_> {
         location: &DataLocation,
         expected: &ExpectedData,
     ) -> Result<(BackingFiles, FoundData), WorldError> {
+        let instance = &check.instance;
+        let (storage, found) = self.look(instance, location, expected, LinkPolicy::of(&check.workload)).await?;
+        let verdict = judge(location.kind, expected, &found);
+        tracing::debug!(?expected, ?found, ?verdict, "{instance}: checked its {location}");
+        verdict.map_err(|mismatch| mismatch.refusal(instance, location))?;
+        Ok((storage, found))
+    }
+
+    async fn look(
+        self,
+        instance: &InstanceId,
+        location: &DataLocation,
+        expected: &ExpectedData,
+        links: LinkPolicy,
+    ) -> Result<(BackingFiles, FoundData), WorldError> {
         let storage = self.storage(&location.name).await?;
-        let slot = self.providers.processes.folder(&check.instance);
-        let instance = check.instance.clone();
+        let slot = self.providers.processes.folder(instance);
         let location = location.clone();
         let expected = expected.clone();
-        let links = LinkPolicy::of(&check.workload);
         blocking(move || {
             if links == LinkPolicy::RootOwned
                 && let BackingFiles::Path(path) = &storage
@@ -182,9 +207,6 @@ impl LocalData<'_> {
             }
             let is_first_start = !slot.path().exists();
             let found = FoundData { is_first_start, ..inspect::look(&storage, &location, &expected)? };
-            let verdict = judge(location.kind, &expected, &found);
-            tracing::debug!(?expected, ?found, ?verdict, "{instance}: checked its {location}");
-            verdict.map_err(|mismatch| mismatch.refusal(&instance, &location))?;
             Ok((storage, found))
         })
         .await?

@@ -83,12 +83,11 @@ fn described(plan: &MovePlan) -> String {
 
 /// `None`: it has ended.
 fn step(name: &Name, restore: &Restore) -> Option<String> {
-    match (restore.phase, &restore.problem) {
-        (RestorePhase::Fetching, _) => Some(format!("Copying the data of {name}")),
-        (RestorePhase::Stopping, _) => Some(format!("Stopping {name}, and copying its last changes")),
-        (RestorePhase::Replacing, None) => Some(format!("Putting the data of {name} in place")),
-        (RestorePhase::Replacing, Some(problem)) => Some(format!("Trying again for {name}: {}", plain(problem))),
-        (RestorePhase::Done | RestorePhase::Failed, _) => None,
+    match restore.phase {
+        RestorePhase::Fetching => Some(format!("Copying the data of {name}")),
+        RestorePhase::Stopping => Some(format!("Stopping {name}, and copying its last changes")),
+        RestorePhase::Replacing => Some(format!("Putting the data of {name} in place")),
+        RestorePhase::Done | RestorePhase::Failed => None,
     }
 }
 

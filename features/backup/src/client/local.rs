@@ -31,6 +31,18 @@ pub(crate) async fn carry_out(agent: &Agent, order: Order) -> Result<Outcome, Or
     let paths = data_paths(agent, &order).await?;
     match order {
         Order::Restic(access, operation) => operate(agent, &access, operation, paths).await,
+        Order::CheckData { instance, expected } => {
+            for (location, expected) in &expected {
+                let looked = agent.world.data().mismatch(&instance, location, expected).await;
+                if let Some(mismatch) = looked.map_err(|error| OrderError::Agent(error.text))? {
+                    return Err(OrderError::WrongData {
+                        location: location.to_string(),
+                        mismatch: mismatch.to_string(),
+                    });
+                }
+            }
+            Ok(Outcome::Done)
+        }
         Order::Pull(images) => {
             for image in images {
                 let pulled = agent.pull_image(&image.pinned, &image.name, image.registry.as_ref()).await;

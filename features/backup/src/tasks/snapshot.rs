@@ -2,7 +2,7 @@
 
 use crate::client::{access, dispatch};
 use crate::error::OrderError;
-use crate::order::{CopyMode, Operation, Outcome, TakenSnapshot};
+use crate::order::{CopyMode, Operation, Order, Outcome, TakenSnapshot};
 use regrow_agent::Agent;
 use regrow_control::features::data_backup::{DataSlot, Request, TemporarySnapshot};
 use regrow_model::backup::{BackupContent, DatabaseFolder, RepositoryAddress};
@@ -18,6 +18,7 @@ pub(super) async fn take(
     parent: Option<String>,
     mode: CopyMode,
 ) -> Result<TakenSnapshot, OrderError> {
+    check_data(agent, slot).await?;
     let operation = Operation::Take { sources: slot.sources.clone(), parent, mode };
     let mut outcome = dispatch::operate(agent, &slot.node, repository, operation.clone()).await;
     // A prune that was killed has left its lock.
@@ -53,6 +54,12 @@ pub(super) async fn expire(
         id: taken.id.clone(),
     };
     access::record(agent, Request::Expire(snapshot)).await
+}
+
+async fn check_data(agent: &Agent, slot: &DataSlot) -> Result<(), OrderError> {
+    let checked = slot.clone();
+    let expected = agent.report(move |snapshot| checked.expected_data(&snapshot.view)).await?;
+    dispatch::send(agent, &slot.node, Order::CheckData { instance: slot.id.clone(), expected }).await.map(drop)
 }
 
 /// The part that a snapshot has written before it ran out of room would keep the disk nearly full.

@@ -39,7 +39,8 @@ pub(super) fn is_left_by_move(data: &Data, dataset: &Dataset) -> bool {
     data.state == DataState::Moved && dataset.node != data.node && is_earlier
 }
 
-fn expected(view: &View, id: &InstanceId, node: &Name, location: &str) -> ExpectedData {
+/// The data that a slot must find at one location of a node.
+pub(crate) fn expected(view: &View, id: &InstanceId, node: &Name, location: &str) -> ExpectedData {
     let record = super::of(view, id);
     let state = record.filter(|data| data.node == *node).map_or(DataState::Identified, |data| data.state);
     // Several slots can share a location. The one that started last has set its generation.

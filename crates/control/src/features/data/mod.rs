@@ -26,7 +26,7 @@ pub mod verdict;
 pub mod warnings;
 
 pub(crate) use edit::{follow, share_location};
-pub(crate) use expect::check_of;
+pub(crate) use expect::{check_of, expected};
 pub(crate) use memory::{remember, sync};
 pub use prepare::outcome;
 pub(crate) use prepare::{Readiness, readiness};

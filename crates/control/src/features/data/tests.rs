@@ -32,6 +32,7 @@ fn dataset() -> Dataset {
         since: Time(100),
         has_files: true,
         began_empty: true,
+        is_restored: false,
         file_system: disk("/srv"),
         user: None,
         successor: None,

@@ -117,6 +117,7 @@ pub fn identify(check: &DataCheck, location: &str, expected: &ExpectedData, foun
         since: now,
         has_files: found.content == Content::Files,
         began_empty: expected.dataset().map_or(found.content != Content::Files, |dataset| dataset.began_empty),
+        is_restored: false,
         file_system: found.file_system.clone(),
         user: None,
         successor: None,
@@ -161,7 +162,7 @@ fn judge_unmarked(kind: DataKind, current: &Dataset, found: &FoundData) -> Resul
         return Err(Mismatch::Unmounted { mount: before.mount.clone() });
     }
     // `has_files` lags by some seconds, so it counts only where no marker can be expected.
-    let had_nothing = !current.has_files && (found.is_first_start || kind == DataKind::File);
+    let had_nothing = !current.has_files && (found.is_first_start || current.is_restored || kind == DataKind::File);
     let was_in_memory = before.boot.is_some() && before.boot != found.file_system.boot;
     match found.content {
         Content::Files => Ok(()),

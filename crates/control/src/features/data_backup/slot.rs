@@ -3,8 +3,10 @@
 use super::error::BackupError;
 use crate::features::data;
 use crate::features::data::listing::DataUse;
+use crate::features::group::{Target, data_locations};
 use regrow_model::app::App;
 use regrow_model::backup::{BackupCatalog, DataBackup, Repository};
+use regrow_model::data::{DataLocation, ExpectedData};
 use regrow_model::observed::{Data, Phase};
 use regrow_model::spec::{Backups, GroupBackup};
 use regrow_model::{InstanceId, Kind, Name, Ref, Standing, Time, View};
@@ -117,6 +119,17 @@ impl DataSlot {
         users_of(view, &self.node, &Vec::from_iter(self.sources.iter().map(|source| &source.location)))
     }
 
+    /// The data that a snapshot must find in its sources. An empty mount point or an old copy would otherwise come out of a
+    /// restore as the current data.
+    pub fn expected_data(&self, view: &View) -> Vec<(DataLocation, ExpectedData)> {
+        let named = named_locations(view, &self.id);
+        let of_source = |source: &DataSource| {
+            let location = named.iter().find(|location| location.name == source.location)?;
+            Some((location.clone(), data::expected(view, &self.id, &self.node, &location.name)))
+        };
+        self.sources.iter().filter_map(of_source).collect()
+    }
+
     pub(super) fn catalog<'a>(&self, view: &'a View) -> Option<&'a BackupCatalog> {
         view.data_backups.get(&self.id).map(|catalog| &**catalog)
     }
@@ -158,7 +171,7 @@ pub(super) fn all(view: &View) -> Vec<DataSlot> {
 
 /// The slots that use one of these locations on a node, or a folder above or below it.
 pub(super) fn users_of(view: &View, node: &Name, locations: &[&String]) -> Vec<InstanceId> {
-    let overlaps = |used: &str| locations.iter().any(|own| contains(own, used) || contains(used, own));
+    let overlaps = |used: &str| locations.iter().any(|own| overlap(own, used));
     let on_node = data::all(view).filter(|(_, data)| data.node == *node);
     let users = on_node.filter(|(id, data)| {
         let mut shared = data.datasets.iter().filter(|dataset| dataset.node == *node && overlaps(&dataset.location));
@@ -166,6 +179,18 @@ pub(super) fn users_of(view: &View, node: &Name, locations: &[&String]) -> Vec<I
         shared.any(|dataset| is_removed || DataUse::of(view, id, data, node, &dataset.location) != DataUse::Orphaned)
     });
     users.map(|(id, _)| id.clone()).collect()
+}
+
+/// The locations of a slot in the spec, and in the version that runs after a rollback.
+pub(super) fn named_locations(view: &View, id: &InstanceId) -> Vec<DataLocation> {
+    let Some(group) = view.groups.get(&id.group) else { return Vec::new() };
+    let target = Target::of(group, view.group_status.get(&id.group).map(|status| &*status.value));
+    [data_locations(view, group, id), data_locations(view, &target.group, id)].concat()
+}
+
+/// Whether two locations have files in common.
+pub(super) fn overlap(one: &str, other: &str) -> bool {
+    contains(one, other) || contains(other, one)
 }
 
 /// Whether a location is another one, or a folder above it.

@@ -21,6 +21,7 @@ use std::time::Duration;
 const MINUTE: Duration = Duration::from_secs(60);
 const HOUR: Duration = Duration::from_secs(3_600);
 const DB: &str = "db: {command: [v1], data: [tables]}";
+const RENAMED: &str = "store: {command: [v1], data: [tables]}";
 
 fn command(world: &mut World, command: Command) -> Result<(), OrderError> {
     let cause = world.cause();
@@ -436,21 +437,68 @@ fn a_move_fails_if_its_source_fails_or_the_data_changes_and_never_targets_other_
     assert!(refusal.to_string().ends_with("has the data of db-1 at the same paths"), "{refusal}");
 
     type Change = fn(&mut World);
-    let changes: [(Change, &str); 2] = [
+    let changes: [(Change, &str); 3] = [
         (|world| world.lose(home(world, "db-0").as_str()), "has failed"),
         (|world| apply(world, "", "db: {command: [v2], data: [tables, more]}"), "/srv/more was added"),
+        (|world| apply(world, "", RENAMED), "db-0 was renamed"),
     ];
     for (change, expected) in changes {
         let mut world = running(3, "", DB);
         request(&mut world, Request::Move(move_of("db-0", None))).expect("it starts");
         change(&mut world);
         advance(&mut world, RestoreProgress::Fetched);
-        world.pass(MINUTE);
-        let progress = caught_up(&world);
-        advance(&mut world, progress);
-        let Some(RestoreWork::Record(RestoreProgress::Failed(why))) = next(&world) else { panic!("{expected}") };
-        assert!(why.contains(expected), "{why}");
+        assert_failed(&world, expected);
     }
+}
+
+fn assert_failed(world: &World, reason: &str) {
+    let restore = &world.view.restores[&name("db")];
+    assert_eq!(restore.phase, RestorePhase::Failed, "{reason}");
+    assert!(restore.problem.as_ref().is_some_and(|problem| problem.contains(reason)), "{restore:?}");
+}
+
+#[test]
+fn a_move_that_cannot_put_its_data_in_place_starts_the_instance_where_it_was() {
+    let mut world = running(2, "", DB);
+    let before = home(&world, "db-0");
+    request(&mut world, Request::Move(move_of("db-0", None))).expect("it starts");
+    for progress in [RestoreProgress::Fetched, caught_up(&world), RestoreProgress::Failed("no response".into())] {
+        advance(&mut world, progress);
+        world.pass(MINUTE);
+    }
+    assert_failed(&world, "no response");
+    assert!(runs(&world, "db-0"));
+    assert_eq!(home(&world, "db-0"), before);
+}
+
+#[test]
+fn a_renamed_group_waits_until_its_data_is_replaced() {
+    let mut world = running(1, "backups: {}", DB);
+    hours(&mut world, 1, 10);
+    request(&mut world, Request::Restore(of_group("db"))).expect("it starts");
+    for progress in [RestoreProgress::Fetched, RestoreProgress::Stopped] {
+        advance(&mut world, progress);
+        world.pass(MINUTE);
+    }
+    apply(&mut world, "backups: {}", RENAMED);
+    assert!(!runs(&world, "store-0"));
+    advance(&mut world, RestoreProgress::Replaced);
+    world.pass(MINUTE);
+    assert!(runs(&world, "store-0"));
+}
+
+#[test]
+fn a_lost_node_that_returns_in_time_keeps_its_newer_data() {
+    let mut world = running(3, "backups: {}", DB);
+    hours(&mut world, 1, 10);
+    let lost = home(&world, "db-0");
+    let record = observed::Node::clone(&world.view.nodes[&lost]);
+    world.lose(lost.as_str());
+    request(&mut world, Request::Restore(RestoreRequest { lost: true, ..of_group("db") })).expect("it starts");
+    world.put(Record::Node(lost.clone(), record));
+    advance(&mut world, RestoreProgress::Fetched);
+    assert_failed(&world, "responds again");
+    assert_eq!(home(&world, "db-0"), lost);
 }
 
 #[test]

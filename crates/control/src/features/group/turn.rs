@@ -7,7 +7,7 @@ use super::placement::{Demand, Placement};
 use super::target::Target;
 use super::{at_most_one, home, leave, once, ready, slow_loop, status, trial};
 use crate::features::service::endpoint;
-use crate::features::{Member, condition, ending, image, instance, record, span};
+use crate::features::{Member, condition, data_backup, ending, image, instance, record, span};
 use regrow_model::desired::{self, Assignment, Goal};
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Key, Record};
@@ -497,6 +497,10 @@ impl<'t, 'a> Turn<'t, 'a> {
         let demand = Demand::of(self.name, &wanted.spec, &self.target);
         let ports = demand.ports;
         let places = &mut self.cluster.places;
+        // A slot without a home can name the same paths.
+        if let Some(why) = data_backup::hold_reason(view, id) {
+            return Err((Rule::Data, why));
+        }
         let home = home::of(view, &wanted.spec, id, before.map(|(member, _)| member));
         if let Some(home) = home
             && let Some(why) = home::why_not(view, id, home)

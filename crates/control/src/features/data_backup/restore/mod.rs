@@ -1,8 +1,10 @@
 //! Restores: choosing the backups (`choice`, `copy`), the plan that a user confirms (`plan`), and its phases (`progress`).
 //! `moves` and `automatic` start the same phases in other ways.
 
+mod adopt;
 mod automatic;
 mod choice;
+mod conflict;
 mod copy;
 mod moves;
 mod pins;
@@ -26,10 +28,11 @@ pub(crate) fn hold_reason(view: &View, id: &InstanceId) -> Option<String> {
     if super::stop::is_held(view, id) {
         return Some("it is stopped for a backup of its data".to_owned());
     }
+    let mut holding = view.restores.values().filter(|restore| restore.holds_instances());
     let restore =
-        view.restores.values().find(|restore| restore.holds_instances() && restore.instances.contains_key(id))?;
-    let work = match restore.moves_from {
-        Some(_) => format!("its data is being moved to {}", restore.instances[id]),
+        holding.find(|restore| restore.instances.contains_key(id) || conflict::could_use(view, restore, id))?;
+    let work = match &restore.moves_from {
+        Some(from) => format!("its data is being moved away from {from}"),
         None => "its data is being restored from a backup".to_owned(),
     };
     Some(match &restore.problem {

@@ -2,7 +2,7 @@
 //! with the last changes when they have stopped.
 
 use super::super::error::BackupError;
-use super::super::slot::{self, DataSlot, contains, responds, users_of};
+use super::super::slot::{self, DataSlot, responds, users_of};
 use super::super::{repository, stop};
 use super::pins;
 use super::target::{self, locations_of};
@@ -155,29 +155,6 @@ pub(in super::super) fn start_move(
         recorded.changes.push(Change::Put(Record::Restore(name, Box::new(restore))));
     }
     Ok(recorded)
-}
-
-/// Why a move no longer fits the cluster: it would leave data behind, or replace that of another slot.
-pub(super) fn obstacle(view: &View, restore: &Restore) -> Option<String> {
-    let from = restore.moves_from.as_ref()?;
-    if slot::is_gone(view, from) {
-        return Some(format!("the node {from} has failed"));
-    }
-    let copied = Vec::from_iter(restore.parts.iter().flat_map(|part| part.contents.keys()));
-    let slots = slot::all(view);
-    let sources = slots.iter().filter(|slot| restore.instances.contains_key(&slot.id)).flat_map(|slot| &slot.sources);
-    let mut locations = sources.map(|source| &source.location);
-    if let Some(new) = locations.find(|location| !copied.iter().any(|outer| contains(outer, location))) {
-        return Some(format!("{new} was added to its data meanwhile"));
-    }
-    if let Some(id) = restore.instances.keys().find(|id| data::of(view, id).is_some_and(|data| data.node != *from)) {
-        return Some(format!("{id} was tied to another node meanwhile"));
-    }
-    restore.parts.iter().find_map(|part| {
-        let locations = Vec::from_iter(part.contents.keys());
-        let mut users = [from, &part.node].into_iter().flat_map(|node| users_of(view, node, &locations));
-        users.find(|id| !restore.instances.contains_key(id)).map(|id| format!("{id} has begun to use the same paths"))
-    })
 }
 
 fn selected(view: &View, slots: &[DataSlot], source: &MoveSource) -> Result<Vec<InstanceId>, BackupError> {

@@ -1,18 +1,15 @@
 //! The phases of a restore. Each change of the phase is one transaction, together with its effect on the instances.
 
 use super::super::error::BackupError;
-use super::super::slot::{contains, is_gone};
 use super::super::stop::{self, StopProgress};
-use super::moves;
+use super::adopt::adopt;
+use super::conflict;
 use super::plan::{RestoreRequest, plan};
-use crate::features::data;
 use regrow_model::backup::{Restore, RestorePart, RestorePhase, short_id};
-use regrow_model::data::DataState;
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
 use regrow_model::limits::truncated_output;
-use regrow_model::observed::Data;
-use regrow_model::{CauseId, InstanceId, Name, Recorded, Ref, Time, View};
+use regrow_model::{CauseId, Name, Recorded, Ref, Time, View};
 
 /// The next work of a restore.
 #[derive(Clone, Debug, PartialEq)]
@@ -47,14 +44,10 @@ pub enum RestoreProgress {
 /// `None`: it has ended, or waits for its instances.
 pub fn next_work(view: &View, restore: &Restore) -> Option<RestoreWork> {
     let record = |progress| Some(RestoreWork::Record(progress));
-    let lost = restore.parts.iter().find(|part| is_gone(view, &part.node));
     match restore.phase {
         RestorePhase::Fetching => Some(RestoreWork::Fetch),
-        RestorePhase::Stopping if let Some(part) = lost => {
-            record(RestoreProgress::Failed(format!("the node {} has failed", part.node)))
-        }
-        RestorePhase::Stopping if let Some(obstacle) = moves::obstacle(view, restore) => {
-            record(RestoreProgress::Failed(obstacle))
+        RestorePhase::Stopping if let Some(conflict) = conflict::find(view, restore) => {
+            record(RestoreProgress::Failed(conflict.to_string()))
         }
         RestorePhase::Stopping => match StopProgress::of(view, restore.instances.keys()) {
             StopProgress::Unasked => record(RestoreProgress::Fetched),
@@ -119,13 +112,21 @@ pub(in super::super) fn advance(
     let Some(known) = view.restores.get(name).filter(|known| known.cause == *cause) else { return Recorded::default() };
     let mut restore = Restore::clone(known);
     let mut recorded = Recorded::default();
+    let is_move = known.moves_from.is_some();
     match (known.phase, progress) {
+        (RestorePhase::Fetching, RestoreProgress::Fetched) if let Some(conflict) = conflict::find(view, known) => {
+            recorded.events = fail(&mut restore, &conflict.to_string());
+        }
         (RestorePhase::Fetching | RestorePhase::Stopping, RestoreProgress::Fetched) => {
             restore.phase = RestorePhase::Stopping;
             recorded.changes.extend(known.instances.keys().filter_map(|id| stop::instance(view, id, cause, now)));
         }
-        (RestorePhase::Stopping, RestoreProgress::Stopped) => restore.phase = RestorePhase::Replacing,
-        // Otherwise the next work finds out what has changed during the copy.
+        // If the guard of one of these two fails, the next work finds out what has changed meanwhile.
+        (RestorePhase::Stopping, RestoreProgress::Stopped)
+            if next_work(view, known) == Some(RestoreWork::Record(RestoreProgress::Stopped)) =>
+        {
+            restore.phase = RestorePhase::Replacing;
+        }
         (RestorePhase::Stopping, RestoreProgress::CaughtUp(parts))
             if next_work(view, known) == Some(RestoreWork::CatchUp) =>
         {
@@ -133,19 +134,24 @@ pub(in super::super) fn advance(
             restore.parts.clone_from(parts);
         }
         (RestorePhase::Stopping, RestoreProgress::Interrupted) => restore.phase = RestorePhase::Fetching,
+        // The old node of a move still has all the data, so the instances need not wait for the new one.
+        (RestorePhase::Replacing, RestoreProgress::Failed(reason)) if is_move => {
+            recorded.events = fail(&mut restore, reason);
+        }
+        (RestorePhase::Replacing, RestoreProgress::Replaced)
+            if is_move && let Some(conflict) = conflict::of_slots(view, known) =>
+        {
+            recorded.events = fail(&mut restore, &conflict.to_string());
+        }
         (RestorePhase::Replacing, RestoreProgress::Replaced) => {
             restore.phase = RestorePhase::Done;
             restore.problem = None;
             recorded.changes.extend(known.instances.iter().filter_map(|(id, node)| adopt(view, known, id, node, now)));
-            let message = if known.moves_from.is_some() { "its data is moved" } else { "its data is restored" };
+            let message = if is_move { "its data is moved" } else { "its data is restored" };
             recorded.events = events(known, EventKind::DataRestore, message);
         }
         (RestorePhase::Fetching | RestorePhase::Stopping, RestoreProgress::Failed(reason)) => {
-            restore.phase = RestorePhase::Failed;
-            restore.problem = Some(truncated_output(reason));
-            let message =
-                format!("cannot {} its data, and has not changed it: {}", known.noun(), truncated_output(reason));
-            recorded.events = events(known, EventKind::BackupFailed, &message);
+            recorded.events = fail(&mut restore, reason);
         }
         (RestorePhase::Replacing, RestoreProgress::Failed(reason)) if known.problem.is_none() => {
             restore.problem = Some(truncated_output(reason));
@@ -163,24 +169,11 @@ fn events(restore: &Restore, kind: EventKind, message: &str) -> Vec<Draft> {
     restore.parts.iter().map(|part| event(&part.instance)).collect()
 }
 
-/// Ties a slot to the node with the restored data, and lets it start on that data.
-fn adopt(view: &View, restore: &Restore, id: &InstanceId, node: &Name, now: Time) -> Option<Change> {
-    let cause = &restore.cause;
-    let before = data::of(view, id)?;
-    let mut data = if before.node == *node { Data::clone(before) } else { data::moved(view, before, node, cause, now) };
-    // The files have the user of the backup. If the slot has another by now, its next start gives them to that.
-    let restored = restore.parts.iter().filter(|part| part.instance == *id).flat_map(|part| &part.contents);
-    for (location, content) in restored {
-        for dataset in data.datasets.iter_mut().filter(|dataset| contains(location, &dataset.location)) {
-            dataset.user = content.user.or(dataset.user);
-            dataset.began_empty = true;
-        }
-    }
-    // For a slot that starts much later, the confirmation would cover other data. Restored files have no marker, and are used.
-    let starts_now =
-        view.assignments.contains_key(id) && view.groups.get(&id.group).is_some_and(|group| !group.spec.once);
-    if starts_now {
-        data.state = DataState::Accepted;
-    }
-    Some(Change::Put(Record::Data(id.clone(), data)))
+/// Ends a restore that has changed no data in use.
+fn fail(restore: &mut Restore, reason: &str) -> Vec<Draft> {
+    let reason = truncated_output(reason);
+    let message = format!("cannot {} its data, and has not changed it: {reason}", restore.noun());
+    restore.phase = RestorePhase::Failed;
+    restore.problem = Some(reason);
+    events(restore, EventKind::BackupFailed, &message)
 }

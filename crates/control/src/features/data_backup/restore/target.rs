@@ -1,6 +1,6 @@
 //! The node that gets the data of some slots.
 
-use super::super::slot::{contains, responds, users_of};
+use super::super::slot::{overlap, responds, users_of};
 use super::pins;
 use crate::features::data::listing::DataUse;
 use crate::features::group::room::Bookings;
@@ -59,7 +59,7 @@ pub(super) fn check(view: &View, users: &[InstanceId], from: &Name, node: &Name)
         return Err(Unfit::Placement(name.clone()));
     }
     let locations = locations_of(view, users);
-    let overlaps = |other: &String| locations.iter().any(|own| contains(own, other) || contains(other, own));
+    let overlaps = |other: &String| locations.iter().any(|own| overlap(own, other));
     let arriving = view.restores.values().filter(|restore| restore.is_active()).flat_map(|restore| &restore.parts);
     let arriving = arriving.filter(|part| part.node == *node && part.contents.keys().any(overlaps));
     let mut others = users_of(view, node, &locations).into_iter().chain(arriving.map(|part| part.instance.clone()));
