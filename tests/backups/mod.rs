@@ -72,6 +72,12 @@ mod long {
     }
 
     #[test]
+    fn a_second_pass_has_the_writes_through_mmap() {
+        needs!(SHOP, Package("python3"));
+        run("backups/mapped.sh", 2, &["restic"], &[]);
+    }
+
+    #[test]
     fn a_move_that_fails_or_is_killed_loses_nothing() {
         needs!(SHOP);
         run("backups/move_failures.sh", 2, &["restic"], &[]);

@@ -72,8 +72,8 @@ pub(crate) enum CopyMode {
 pub(crate) enum FetchMode {
     /// It removes them.
     Fresh,
-    /// It updates those whose size or time differs.
-    UpdateByTime,
+    /// It updates those whose size or time differs, and reads those that have changed since the start of the first pass.
+    UpdateByTime { first_pass: FileTime },
     /// It reads all, and updates those whose content differs.
     UpdateByContent,
 }

@@ -1,5 +1,6 @@
 //! Unpacks a backup beside the data that it is to replace.
 
+use super::passes;
 use crate::client::restic::{Restic, literal_pattern};
 use crate::client::room::Reserve;
 use crate::client::staging::{Staging, UNPACKED_DUMPS};
@@ -41,11 +42,14 @@ pub(super) fn fetch(
         if !target.metadata().is_ok_and(|folder| folder.uid() == 0 && folder.mode() & 0o077 == 0) {
             return Err(OrderError::NotFetched(location.clone()));
         }
+        if let FetchMode::UpdateByTime { first_pass } = mode {
+            passes::mark_recent_copies(&target, first_pass).map_err(cannot("prepare", &files))?;
+        }
         let folder_in_backup = Path::new(&content.path).parent().unwrap_or(Path::new(""));
         let mut command = restic.command(["restore", "--no-lock", "--quiet"]);
         command.args(match mode {
             FetchMode::Fresh => ["--sparse"].as_slice(),
-            FetchMode::UpdateByTime => &["--delete", "--overwrite=if-changed"],
+            FetchMode::UpdateByTime { .. } => &["--delete", "--overwrite=if-changed"],
             FetchMode::UpdateByContent => &["--delete", "--overwrite=always"],
         });
         command.arg(format!("{backup}:/{}", folder_in_backup.display()));

@@ -4,6 +4,7 @@
 
 mod fetch;
 mod maintenance;
+mod passes;
 mod scan;
 mod sqlite;
 mod take;

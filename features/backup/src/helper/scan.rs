@@ -67,7 +67,7 @@ pub(super) fn file_time_now() -> FileTime {
 }
 
 /// Visits the files and the folders. Those that are removed meanwhile are left out.
-fn for_each_entry(top: &Path, mut visit: impl FnMut(PathBuf, Metadata)) -> io::Result<()> {
+pub(super) fn for_each_entry(top: &Path, mut visit: impl FnMut(PathBuf, Metadata)) -> io::Result<()> {
     let metadata = top.symlink_metadata()?;
     let mut folders = Vec::from_iter(metadata.is_dir().then(|| top.to_owned()));
     visit(top.to_owned(), metadata);

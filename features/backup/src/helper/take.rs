@@ -1,7 +1,7 @@
 //! Makes one backup. restic reads a tree of mounts, in which each SQLite database is hidden behind a consistent copy,
 //! and the folder of each dumped server behind an empty one.
 
-use super::{scan, sqlite};
+use super::{passes, scan, sqlite};
 use crate::client::restic::{Restic, literal_pattern};
 use crate::client::room::Reserve;
 use crate::client::staging::with_journals;
@@ -62,12 +62,26 @@ impl<'a> Snapshot<'a> {
         host: &Name,
         parent: Option<&str>,
     ) -> Result<Outcome, OrderError> {
-        let began = scan::file_time_now();
+        let mut began = scan::file_time_now();
         let top = self.tree.root().join(SNAPSHOT);
         // restic refuses a snapshot without any entry.
         fs::create_dir_all(top.join(kind_of(&sources[0]))).map_err(cannot("create", &top))?;
         for source in sources {
             self.add(source, &paths[&source.location])?;
+        }
+        match self.mode {
+            CopyMode::Live(_) => {}
+            CopyMode::Plain { first_pass: None } => {
+                for (location, content) in &self.contents {
+                    passes::flush(&top.join(&content.path)).map_err(cannot("flush", location))?;
+                }
+            }
+            CopyMode::Plain { first_pass: Some(since) } => {
+                passes::mark_recent_sources(&top, *since).map_err(cannot("mark", "the changed files"))?;
+                // The marks must not count as changes during this pass.
+                std::thread::sleep(passes::TICK_MAX);
+                began = scan::file_time_now();
+            }
         }
 
         let mut command = restic.command(["backup", "--json", "--quiet", "--no-scan", "--host", host.as_str()]);

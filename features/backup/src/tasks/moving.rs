@@ -64,7 +64,11 @@ async fn catch_up(
     if taken.changed_meanwhile {
         return Err(OrderError::StillWritten);
     }
-    let mode = if taken.has_backdated_files { FetchMode::UpdateByContent } else { FetchMode::UpdateByTime };
+    let mode = if taken.has_backdated_files {
+        FetchMode::UpdateByContent
+    } else {
+        FetchMode::UpdateByTime { first_pass: first.taken.began }
+    };
     fetch(agent, restore, part, &taken, mode).await?;
     Ok(RestorePart { backup: taken.id, taken_at, contents: taken.contents, ..part.clone() })
 }

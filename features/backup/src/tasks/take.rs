@@ -71,8 +71,8 @@ async fn stopped(
     parent: Option<String>,
     instances: BTreeSet<InstanceId>,
 ) -> Result<NewBackup, OrderError> {
-    let plain = CopyMode::Plain { first_pass: None };
-    let first = snapshot::take(agent, &due.slot, &due.repository, parent, plain.clone()).await?;
+    let mode = CopyMode::Plain { first_pass: None };
+    let first = snapshot::take(agent, &due.slot, &due.repository, parent, mode).await?;
     snapshot::expire(agent, &due.slot, &due.repository, &first).await?;
     let stop = Request::Stop(due.slot.id.clone(), instances.clone());
     if let Err(why) = wait_for_turn(agent, &stop).await {
@@ -82,7 +82,8 @@ async fn stopped(
     let second_pass = async {
         until_stopped(agent, &stop, instances).await?;
         let at = now();
-        let taken = snapshot::take(agent, &due.slot, &due.repository, Some(first.id), plain).await?;
+        let mode = CopyMode::Plain { first_pass: Some(first.began) };
+        let taken = snapshot::take(agent, &due.slot, &due.repository, Some(first.id), mode).await?;
         Ok(NewBackup { taken, at, not_stopped: None })
     };
     let made = tokio::time::timeout(STOPPED_TIME_MAX, second_pass).await;
