@@ -50,7 +50,7 @@ inside root "mariadb -proot-password -e 'create database second; create user rea
 committed=$(pg 'select max(balance) from accounts')
 
 echo '--- the backups have dumps, which a test restore loads'
-lacks 'changed|running' backup now
+lacks 'changed|ran while' backup now
 backup verify
 is 3 grep -c 'verified, manual, dump$' <(backup ls)
 backup restore --group pg --to copy

@@ -28,13 +28,13 @@ services:
   client:
     image: postgres:18
     environment: {PGHOST: db, PGUSER: shop, PGPASSWORD: pg-password}
-    entrypoint: [sh, -c, 'while sleep 0.1; do psql -qAtc "insert into orders default values returning id" 2>/dev/null; done']
+    entrypoint: [sh, -c, 'while sleep 0.1; do psql -qAtc "insert into orders default values returning id, true" 2>/dev/null; done']
     init: true
 volumes: {rows: }
 END
 deploy
 sql() { regrow shell --app shop --in db-0 -- psql -qAt -U shop -c "$1"; }
-acknowledged() { regrow logs shop-client --since 1h --limit 100000 | grep -oE '[0-9]+$' | sort -n | xargs | tr ' ' ,; }
+acknowledged() { regrow logs shop-client --since 1h --limit 100000 | grep -oP '\d+(?=\|t$)' | sort -n | xargs | tr ' ' ,; }
 has_rows() { is 0 sql "select count(*) from unnest(array[$1]) as wanted where wanted not in (select id from orders)"; } # IDS
 soon sql 'create table orders (id serial primary key)'
 soon is t sql 'select count(*) > 10 from orders'
