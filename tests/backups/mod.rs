@@ -67,7 +67,7 @@ mod long {
 
     #[test]
     fn data_moves_with_every_acknowledged_write() {
-        needs!(SHOP);
+        needs!(SHOP, "python3");
         run("backups/moves.sh", 4, &["restic"], &[]);
     }
 

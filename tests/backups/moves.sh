@@ -84,8 +84,14 @@ soon has 'n[13]' places shop-web
 has_all_of 2
 is 2 jq '.backups | length' <(backup ls --json)
 
-echo '--- without a command, after the loss of its node'
+echo '--- the data of a stopped group has its identity before any start'
+regrow group scale shop-web 0 --wait 1m
+regrow group move shop-web-0 --to n1 --with-data
 regrow group move shop-web-0 --to n3 --with-data
+has generation python3 -c 'import os; print(os.getxattr("files3/shop/shared/uploads", "user.regrow.data"))'
+regrow group scale shop-web 1
+
+echo '--- without a command, after the loss of its node'
 soon is n3 places shop-web
 upload logo.png first
 backup now

@@ -1,5 +1,6 @@
 //! The records of data backups and restores. Design: `docs/design/0078-backups.md`.
 
+use crate::data::Marker;
 use crate::secret::SealedValue;
 use crate::{CauseId, InstanceId, Name, Revision, Time};
 use serde::{Deserialize, Serialize};
@@ -240,6 +241,9 @@ pub struct RestorePart {
     pub taken_at: Time,
     /// The locations that are replaced.
     pub contents: BTreeMap<String, BackupContent>,
+    /// The new identity of each of them, and of the data inside them. Empty before [`RestorePhase::Replacing`].
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub markers: BTreeMap<String, Marker>,
 }
 
 /// The phases of a restore, in their order.

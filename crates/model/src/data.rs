@@ -35,7 +35,7 @@ pub struct Dataset {
     pub has_files: bool,
     /// It had no files at first, so all of them are the instance's.
     pub began_empty: bool,
-    /// A restore or a move has put it here, and no instance has started on it since. So it has no marker yet.
+    /// A restore or a move has recorded it, and no instance has started on it since. Without files, it need not exist.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_restored: bool,
     /// The file system that holds it.

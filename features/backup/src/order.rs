@@ -6,7 +6,7 @@ use regrow_control::features::data_backup::method::{NeededImage, Preparation};
 use regrow_control::features::group::one_off::OneOff;
 use regrow_model::InstanceId;
 use regrow_model::backup::{BackupContent, DatabaseEngine};
-use regrow_model::data::{DataLocation, ExpectedData};
+use regrow_model::data::{DataLocation, ExpectedData, Marker};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -33,8 +33,8 @@ pub(crate) enum Order {
     CheckData { instance: InstanceId, expected: Vec<(DataLocation, ExpectedData)> },
     /// Gets images onto the node.
     Pull(Vec<NeededImage>),
-    /// Renames each location by appending `suffix`, and moves the files of [`Operation::Fetch`] to its place.
-    Replace { contents: Contents, suffix: String },
+    /// Renames each location by appending `suffix`, moves the files of [`Operation::Fetch`] to its place, and marks them.
+    Replace { contents: Contents, suffix: String, markers: BTreeMap<String, Marker> },
     /// Removes the remains of [`Operation::Fetch`].
     Discard { contents: Contents },
 }

@@ -28,6 +28,12 @@ pub(super) fn read(path: &Path) -> Marking {
     }
 }
 
+/// Writes a marker on data that has none. It is on the disk when this returns.
+pub(super) fn create(path: &Path, marker: Marker) -> io::Result<()> {
+    setxattr(path, ATTRIBUTE, &serde_json::to_vec(&marker)?, XattrFlags::CREATE)?;
+    File::open(path)?.sync_all()
+}
+
 /// Replaces the marker with that of `next`, which gets the present one. It is on the disk when this returns.
 pub(super) fn update(path: &Path, next: impl Fn(Marking) -> Dataset) -> io::Result<Dataset> {
     // Instances that share data start at the same time, and must agree on its id.

@@ -14,7 +14,7 @@ use crate::provider::Providers;
 use crate::sandbox::LinkPolicy;
 use regrow_control::features::data::verdict::{Content, FoundData, Marking, Mismatch, identify, judge};
 use regrow_model::InstanceId;
-use regrow_model::data::{DataCheck, DataKind, DataLocation, Dataset, ExpectedData};
+use regrow_model::data::{DataCheck, DataKind, DataLocation, Dataset, ExpectedData, Marker};
 use regrow_model::observed::{WorldError, WorldErrorKind};
 use std::path::PathBuf;
 use std::time::Instant;
@@ -110,6 +110,13 @@ impl LocalData<'_> {
         let created = blocking(move || LinkPolicy::RootOwned.create_folder(&parent)).await?;
         created.map_err(|source| io_error("cannot create the folder above it", &source))?;
         Ok(path)
+    }
+
+    /// Gives restored data its identity. It fails if the data has one already, or cannot have one.
+    pub async fn mark_restored(self, location: &str, marker: Marker) -> Result<(), WorldError> {
+        let path = self.real_path(location).await?;
+        let marked = blocking(move || marker::create(LinkPolicy::RootOwned.pin(&path)?.path(), marker)).await?;
+        marked.map_err(|source| io_error("cannot write its marker", &source))
     }
 
     /// The bytes that a location takes on its disk. `None`: it cannot be read, or not before the `deadline`.

@@ -50,7 +50,7 @@ pub(crate) async fn carry_out(agent: &Agent, order: Order) -> Result<Outcome, Or
             }
             Ok(Outcome::Done)
         }
-        Order::Replace { contents, suffix } => {
+        Order::Replace { contents, suffix, markers } => {
             rename(move || {
                 let all = Vec::from_iter(
                     contents.iter().map(|(location, content)| Staging::beside(&paths[location], content)),
@@ -58,7 +58,14 @@ pub(crate) async fn carry_out(agent: &Agent, order: Order) -> Result<Outcome, Or
                 all.iter().try_for_each(|staging| staging.check_fetched(&suffix))?;
                 all.iter().try_for_each(|staging| staging.replace(&suffix))
             })
-            .await
+            .await?;
+            for (location, marker) in markers {
+                // Files without a marker are used too, and get one at the next start.
+                if let Err(error) = agent.world.data().mark_restored(&location, marker).await {
+                    tracing::debug!("{location}: {error}");
+                }
+            }
+            Ok(Outcome::Done)
         }
         Order::Discard { contents } => {
             let discard = move || {

@@ -96,7 +96,11 @@ pub(super) async fn pull_images(agent: &Agent, restore: &Restore, node: &Name) -
 
 async fn replace(agent: &Agent, restore: &Restore) -> Result<(), OrderError> {
     for part in &restore.parts {
-        let order = Order::Replace { contents: part.contents.clone(), suffix: restore.replaced_suffix() };
+        let order = Order::Replace {
+            contents: part.contents.clone(),
+            suffix: restore.replaced_suffix(),
+            markers: part.markers.clone(),
+        };
         dispatch::send(agent, &part.node, order).await?;
     }
     Ok(())

@@ -178,7 +178,14 @@ pub(super) fn users_of(view: &View, node: &Name, locations: &[&String]) -> Vec<I
         let is_removed = !view.groups.contains_key(&id.group);
         shared.any(|dataset| is_removed || DataUse::of(view, id, data, node, &dataset.location) != DataUse::Orphaned)
     });
-    users.map(|(id, _)| id.clone()).collect()
+    let mut users = BTreeSet::from_iter(users.map(|(id, _)| id));
+    // After a rename, an instance with the old name can still run on data that its record no longer has.
+    for (id, assignment) in view.assignments.on(node).filter(|(id, _)| is_running(view, id)) {
+        if assignment.workload.data_locations().iter().any(|location| overlaps(&location.name)) {
+            users.insert(id);
+        }
+    }
+    users.into_iter().cloned().collect()
 }
 
 /// The locations of a slot in the spec, and in the version that runs after a rollback.

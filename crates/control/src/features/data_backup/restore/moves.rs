@@ -202,5 +202,6 @@ fn part(view: &View, slot: &DataSlot, to: &Name) -> RestorePart {
         backup: String::new(),
         taken_at: Time::default(),
         contents: contents.collect(),
+        markers: BTreeMap::new(),
     }
 }

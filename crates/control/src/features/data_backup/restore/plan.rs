@@ -158,6 +158,7 @@ fn add_part(
         backup: backup.id.clone(),
         taken_at: backup.at,
         contents,
+        markers: BTreeMap::new(),
     });
     Ok(())
 }

@@ -2,7 +2,7 @@
 
 use super::super::error::BackupError;
 use super::super::stop::{self, StopProgress};
-use super::adopt::adopt;
+use super::adopt::{adopt, choose_markers};
 use super::conflict;
 use super::plan::{RestoreRequest, plan};
 use regrow_model::backup::{Restore, RestorePart, RestorePhase, short_id};
@@ -126,12 +126,14 @@ pub(in super::super) fn advance(
             if next_work(view, known) == Some(RestoreWork::Record(RestoreProgress::Stopped)) =>
         {
             restore.phase = RestorePhase::Replacing;
+            choose_markers(view, &mut restore);
         }
         (RestorePhase::Stopping, RestoreProgress::CaughtUp(parts))
             if next_work(view, known) == Some(RestoreWork::CatchUp) =>
         {
             restore.phase = RestorePhase::Replacing;
             restore.parts.clone_from(parts);
+            choose_markers(view, &mut restore);
         }
         (RestorePhase::Stopping, RestoreProgress::Interrupted) => restore.phase = RestorePhase::Fetching,
         // The old node of a move still has all the data, so the instances need not wait for the new one.
