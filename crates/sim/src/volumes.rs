@@ -1,9 +1,9 @@
 //! The disk that holds the data of a node's instances. It asks for the same verdicts as a real node.
 
 use regrow_control::features::data::verdict::{Content, FoundData, Marking, identify, judge};
-use regrow_model::data::{DataCheck, FileSystem, Marker};
+use regrow_model::data::{DataCheck, DataLocation, ExpectedData, FileSystem, Marker};
 use regrow_model::observed::WorldError;
-use regrow_model::{Outcome, Time};
+use regrow_model::{InstanceId, Outcome, Time};
 use std::collections::BTreeMap;
 
 /// A folder or a Docker volume.
@@ -14,6 +14,8 @@ pub(crate) struct Volume {
     pub(crate) last_write: Option<(u64, Time)>,
     /// A start was prepared on a copy in its place. No node can know whether that start has written anything.
     pub(crate) is_bypassed: bool,
+    /// A restore or a move has put it here, and no start was prepared on it since.
+    pub(crate) is_restored: bool,
 }
 
 /// The volumes of one node, by location.
@@ -23,6 +25,12 @@ pub(crate) struct Volumes {
     /// The real ones, while others are in their place.
     hidden: Option<BTreeMap<String, Volume>>,
     snapshot: BTreeMap<String, Volume>,
+}
+
+impl Volume {
+    pub(crate) fn last_write_number(&self) -> Option<u64> {
+        self.last_write.map(|(number, _)| number)
+    }
 }
 
 impl Volumes {
@@ -36,24 +44,41 @@ impl Volumes {
             let volume = self.get_mut(&location.name);
             volume.marker = Some(dataset.marker);
             volume.is_bypassed = false;
-            if let Some(real) = self.hidden.as_mut().and_then(|hidden| hidden.get_mut(&location.name)) {
-                real.is_bypassed = true;
-            }
+            volume.is_restored = false;
+            self.bypass_hidden(&location.name);
             datasets.push(dataset);
         }
         Outcome::DataPrepared { datasets }
     }
 
     pub(crate) fn verify(&self, check: &DataCheck) -> Result<(), WorldError> {
-        check.locations.iter().try_for_each(|(location, expected)| {
+        self.judge_all(&check.instance, &check.locations)
+    }
+
+    pub(crate) fn judge_all(
+        &self,
+        id: &InstanceId,
+        locations: &[(DataLocation, ExpectedData)],
+    ) -> Result<(), WorldError> {
+        locations.iter().try_for_each(|(location, expected)| {
             let verdict = judge(location.kind, expected, &self.look(&location.name));
-            verdict.map_err(|mismatch| mismatch.refusal(&check.instance, location))
+            verdict.map_err(|mismatch| mismatch.refusal(id, location))
         })
     }
 
     /// A missing volume is created, as most programs would do.
     pub(crate) fn get_mut(&mut self, location: &str) -> &mut Volume {
         self.visible.entry(location.to_owned()).or_default()
+    }
+
+    /// The files at a location, without their marker.
+    pub(crate) fn copy_of(&self, location: &str) -> Volume {
+        Volume { last_write: self.visible.get(location).and_then(|volume| volume.last_write), ..Volume::default() }
+    }
+
+    pub(crate) fn replace(&mut self, location: &str, copy: Volume, marker: Option<Marker>) {
+        *self.get_mut(location) = Volume { marker, is_restored: true, ..copy };
+        self.bypass_hidden(location);
     }
 
     pub(crate) fn take_snapshot(&mut self) {
@@ -73,6 +98,12 @@ impl Volumes {
     /// Mounts the real volumes again, if others are in their place. Returns whether that was so.
     pub(crate) fn mount(&mut self) -> bool {
         self.hidden.take().map(|real| self.visible.extend(real)).is_some()
+    }
+
+    fn bypass_hidden(&mut self, location: &str) {
+        if let Some(real) = self.hidden.as_mut().and_then(|hidden| hidden.get_mut(location)) {
+            real.is_bypassed = true;
+        }
     }
 
     fn cover_with(&mut self, others: BTreeMap<String, Volume>) {

@@ -11,7 +11,7 @@ use regrow_sim::{Faithful, Operation, Seam};
 /// A planted bug must be found in this many seeds.
 const PLANTED: u64 = 40;
 
-fn variable(name: &str) -> Option<u64> {
+pub(crate) fn variable(name: &str) -> Option<u64> {
     std::env::var(name).ok()?.parse().ok()
 }
 

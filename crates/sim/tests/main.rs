@@ -4,5 +4,6 @@ mod apps;
 mod edits;
 mod fleet;
 mod planted;
+mod restores;
 mod seeds;
 mod spot;

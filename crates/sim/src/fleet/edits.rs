@@ -6,6 +6,7 @@ use crate::spec_generator::name;
 use regrow_control::apply::{self, OrderError, Resolved};
 use regrow_control::features::data::{self, DataError};
 use regrow_control::reconcile::{Command, Restart, Transaction};
+use regrow_model::backup::RestorePart;
 use regrow_model::observed::Phase;
 use regrow_model::{Action, CauseId, InstanceId};
 use serde_json::json;
@@ -22,7 +23,7 @@ const FOLDERS: [&str; 3] = ["tables", "journal", "uploads"];
 pub(super) struct SpecEditor {
     /// The specs that were applied, the last one last.
     history: Vec<DatabaseSpec>,
-    ledger: WriteLedger,
+    pub(super) ledger: WriteLedger,
     /// The instance and the incarnation that each host has started last in each slot.
     last_runs: BTreeMap<(usize, u32), (InstanceId, u64)>,
 }
@@ -35,12 +36,21 @@ struct DatabaseSpec {
     version: u64,
     is_broken: bool,
     is_container: bool,
+    has_backups: bool,
 }
 
 impl SpecEditor {
-    pub(super) fn new(is_container: bool) -> SpecEditor {
+    pub(super) fn new(is_container: bool, has_backups: bool) -> SpecEditor {
         let folders = BTreeSet::from([FOLDERS[0]]);
-        let first = DatabaseSpec { group: GROUPS[0], size: 2, folders, version: 0, is_broken: false, is_container };
+        let first = DatabaseSpec {
+            group: GROUPS[0],
+            size: 2,
+            folders,
+            version: 0,
+            is_broken: false,
+            is_container,
+            has_backups,
+        };
         SpecEditor { history: vec![first], ledger: WriteLedger::default(), last_runs: BTreeMap::new() }
     }
 }
@@ -56,7 +66,11 @@ impl DatabaseSpec {
         } else {
             group["data"] = self.folders.iter().map(|folder| format!("{folder}-${{SLOT}}")).collect();
         }
-        let spec = json!({"cluster": "shop", "groups": {self.group: group}});
+        let mut spec = json!({"cluster": "shop", "groups": {self.group: group}});
+        if self.has_backups {
+            spec["backups"] = json!({"to": "/mnt/backups", "every": "10s"});
+            spec["groups"][self.group]["restore_lost_after"] = json!("2s");
+        }
         let spec = serde_json::from_value(spec).expect("a valid spec");
         apply::with_sources("/srv", spec, &BTreeMap::new(), apply::SizeLimit::FULL).expect("it has no templates")
     }
@@ -84,6 +98,7 @@ impl Fleet<'_> {
         let instance = spec.instance(self.draw_below(spec.size as usize) as u32);
         let host = self.draw_below(self.hosts.len());
         match self.rng.between(0, 15) {
+            5..=9 if spec.has_backups => self.move_or_restore(instance, host),
             0..=7 => {
                 let edited = self.edited(spec);
                 self.apply_spec(edited);
@@ -222,6 +237,18 @@ impl Fleet<'_> {
         }
     }
 
+    /// A restore on another node gives up the folders that its backup lacks, and all that the lost node still writes.
+    pub(super) fn give_up_lost_node(&mut self, part: &RestorePart) {
+        let slot = part.instance.slot;
+        let host = self.host_named(&part.node);
+        self.editor().ledger.moved(slot, host);
+        let spec = self.spec();
+        let locations = FOLDERS.map(|folder| spec.location(folder, slot));
+        for location in locations.into_iter().filter(|location| !part.contents.contains_key(location)) {
+            self.editor().ledger.confirm(location, Confirmation::Move);
+        }
+    }
+
     fn accept_if_refused(&mut self, instance: InstanceId) {
         let seen = self.store.truth().instances.get(&instance);
         if !seen.is_some_and(|seen| seen.phase == Phase::Exited && seen.error.is_some()) {
@@ -278,7 +305,7 @@ impl Fleet<'_> {
         self.editor.as_ref().and_then(|editor| editor.history.last()).expect("a run with edits").clone()
     }
 
-    fn editor(&mut self) -> &mut SpecEditor {
+    pub(super) fn editor(&mut self) -> &mut SpecEditor {
         self.editor.as_mut().expect("a run with edits")
     }
 

@@ -12,6 +12,7 @@ use crate::volumes::Volumes;
 use regrow_control::features::{group::at_most_one, instance, member::failover::Candidate};
 use regrow_control::reconcile::{CommitError, Input, Output, Reconciler, StoreChange, Ticket, Transaction};
 use regrow_control::workers::{Feeds, SilenceWatch};
+use regrow_model::data::DataLocation;
 use regrow_model::key::{Change, Key, Record};
 use regrow_model::observed::Node;
 use regrow_model::observed::{WorldError, WorldErrorKind};
@@ -28,6 +29,7 @@ pub(super) struct Life {
     pub(super) process: ProcessId,
     pub(super) exit: Option<Exit>,
     pub(super) alive: bool,
+    pub(super) data: Vec<DataLocation>,
 }
 
 #[derive(Debug)]
@@ -419,7 +421,7 @@ impl Fleet<'_> {
             Action::Start { workload, .. } if workload.command()[0] == super::edits::BROKEN => {
                 failed(WorldErrorKind::NotFound)
             }
-            Action::Start { instance, incarnation, .. } => {
+            Action::Start { instance, incarnation, workload, .. } => {
                 let there = one.slots.get(instance).filter(|slot| slot.alive && slot.incarnation == *incarnation);
                 let (process, adopted) = match there {
                     Some(slot) => (slot.process, true),
@@ -428,7 +430,8 @@ impl Fleet<'_> {
                         (ProcessId { pid: one.pids, start_ticks: u64::from(one.pids) }, false)
                     }
                 };
-                let slot = Life { incarnation: *incarnation, process, exit: None, alive: true };
+                let data = workload.data_locations();
+                let slot = Life { incarnation: *incarnation, process, exit: None, alive: true, data };
                 one.slots.insert(instance.clone(), slot);
                 Outcome::Started { handle: Handle::Process(process), adopted }
             }

@@ -28,6 +28,8 @@ pub enum Rule {
     Data,
     /// No instance starts on empty or outdated data, unless the operator has confirmed that for this start.
     CurrentData,
+    /// No process uses data while a move copies its last changes, or while it is replaced.
+    StoppedForRestore,
     /// No spec drops data that is in use, unless the operator confirms it.
     NoSilentOrphans,
     /// The process of a `per_node` group is never stopped, however long its node was cut off, unless the network changes.

@@ -27,6 +27,8 @@ pub(super) struct WriteLedger {
     writes: u64,
     last_writes: BTreeMap<String, u64>,
     confirmations: BTreeMap<String, Confirmation>,
+    /// The last write in each backup that was put in place since the last start. `None`: it was empty.
+    restored: BTreeMap<String, BTreeSet<Option<u64>>>,
     orphans: BTreeSet<String>,
     /// The host that each slot was last moved to.
     destinations: BTreeMap<u32, usize>,
@@ -35,7 +37,9 @@ pub(super) struct WriteLedger {
 impl WriteLedger {
     /// A process starts on a volume and writes to it. That uses up a confirmation.
     pub(super) fn start(&mut self, location: &str, volume: &mut Volume, now: Time) -> Result<(), DataLoss> {
-        match (self.loss(location, volume), self.confirmations.remove(location)) {
+        let restored = self.restored.remove(location).unwrap_or_default();
+        let loss = self.loss(location, volume).filter(|_| !restored.contains(&volume.last_write_number()));
+        match (loss, self.confirmations.remove(location)) {
             (None, _) | (_, Some(Confirmation::Accept)) | (Some(DataLoss::Empty), Some(Confirmation::Move)) => {}
             (Some(loss), _) => return Err(loss),
         }
@@ -58,6 +62,11 @@ impl WriteLedger {
         *known = confirmation.max(*known);
     }
 
+    /// A restore confirms the next start on exactly this copy.
+    pub(super) fn restored(&mut self, location: &str, copy: &Volume) {
+        self.restored.entry(location.to_owned()).or_default().insert(copy.last_write_number());
+    }
+
     pub(super) fn orphan(&mut self, location: String) {
         self.orphans.insert(location);
     }
@@ -76,6 +85,9 @@ impl WriteLedger {
 
     /// Whether a node may refuse a volume. It may not refuse the last write, unless the operator has given that up.
     pub(super) fn is_in_doubt(&self, location: &str, volume: &Volume) -> bool {
+        if let Some(restored) = self.restored.get(location) {
+            return !volume.is_restored || volume.is_bypassed || !restored.contains(&volume.last_write_number());
+        }
         volume.last_write.is_none()
             || volume.is_bypassed
             || self.loss(location, volume).is_some()

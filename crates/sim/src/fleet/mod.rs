@@ -5,6 +5,7 @@
 //! some never come. Leases, the leader and its fence are etcd's. Processes start at once and are healthy,
 //! unless their node is sick. Nodes have different amounts of memory. With odd seeds, each runs a proxy. With every fifth,
 //! the private network is turned on and off. In the runs of [`run_edits`], an operator edits the spec of a database meanwhile.
+//! Those of [`run_restores`] add backups, restores and moves of its data.
 //! Those of [`run_apps`] have workers, and users who deploy two apps.
 //!
 //! What must hold is in [`Rule`]; a run is its seed.
@@ -17,6 +18,7 @@ pub mod judge;
 mod ledger;
 mod network;
 mod proxy;
+mod restores;
 mod sickness;
 mod trouble;
 mod tunnel;
@@ -68,6 +70,8 @@ pub enum Scenario {
     FixedSpec,
     /// One database, whose spec changes all the time.
     Edits,
+    /// The same, and its data is backed up, restored and moved.
+    Restores,
     /// Two apps with the same names, whose code and variables change, on control nodes and workers.
     Apps,
 }
@@ -96,6 +100,7 @@ impl fmt::Display for Broken {
         let tests = match self.scenario {
             Scenario::FixedSpec => "fleet",
             Scenario::Edits => "edits",
+            Scenario::Restores => "restores",
             Scenario::Apps => "apps",
         };
         write!(f, "replay: SEED={} make t T={tests}::one_seed", self.seed)
@@ -129,8 +134,14 @@ pub struct Tally {
     pub private_starts: u32,
     /// Specs that renamed the database.
     pub renames: u32,
-    /// Instances that were moved away from their data.
+    /// Instances that were moved away from their data, or with it in a run with restores.
     pub moves: u32,
+    /// Restores that were completed.
+    pub restores: u32,
+    /// Slots that those took away from a lost node.
+    pub restores_elsewhere: u32,
+    /// Restores and moves that failed.
+    pub failed_restores: u32,
     /// Specs that needed a confirmation.
     pub refused_edits: u32,
     /// Starts that did not find their data.
@@ -161,6 +172,7 @@ enum Step {
     Tick,
     Begin,
     Edit,
+    LeadRestores,
     ChangeApp,
     LoseLeader { phase: usize },
     Exit { host: usize, instance: InstanceId, incarnation: u64, code: i32 },
@@ -184,6 +196,7 @@ pub(crate) struct Fleet<'s> {
     /// The first node that each instance started on.
     data: BTreeMap<InstanceId, usize>,
     editor: Option<edits::SpecEditor>,
+    restores: Option<restores::Restores>,
     apps: Option<apps::Apps>,
     troubled: bool,
     switches_network: bool,
@@ -201,6 +214,11 @@ pub fn run<S: Seam>(seed: u64, seam: impl Fn() -> S) -> Result<Tally, Box<Broken
 /// The same for [`Scenario::Edits`].
 pub fn run_edits<S: Seam>(seed: u64, seam: impl Fn() -> S) -> Result<Tally, Box<Broken>> {
     run_scenario(Scenario::Edits, seed, seam)
+}
+
+/// The same for [`Scenario::Restores`].
+pub fn run_restores<S: Seam>(seed: u64, seam: impl Fn() -> S) -> Result<Tally, Box<Broken>> {
+    run_scenario(Scenario::Restores, seed, seam)
 }
 
 /// The same for [`Scenario::Apps`].
@@ -235,6 +253,11 @@ fn attempt(scenario: Scenario, seed: u64, seam: &mut dyn Seam, traced: bool) -> 
             fleet.through(trouble)
         }
         Scenario::Edits => fleet.through_edits(trouble),
+        Scenario::Restores => {
+            fleet.restores = Some(restores::Restores::default());
+            fleet.lead_restores();
+            fleet.through_edits(trouble)
+        }
         Scenario::Apps => fleet.through_releases(trouble / 2),
     };
     match result {
@@ -246,7 +269,9 @@ fn attempt(scenario: Scenario, seed: u64, seam: &mut dyn Seam, traced: bool) -> 
 impl<'s> Fleet<'s> {
     fn new(scenario: Scenario, mut rng: Rng, seam: &'s mut dyn Seam, traced: bool) -> Fleet<'s> {
         let count = match scenario {
-            Scenario::FixedSpec | Scenario::Edits => usize::try_from(rng.between(2, 6)).unwrap_or(3),
+            Scenario::FixedSpec | Scenario::Edits | Scenario::Restores => {
+                usize::try_from(rng.between(2, 6)).unwrap_or(3)
+            }
             Scenario::Apps => apps::CONTROL_NODES + apps::WORKERS,
         };
         let size = u32::try_from(rng.between(1, 8)).unwrap_or(3);
@@ -266,6 +291,7 @@ impl<'s> Fleet<'s> {
             size,
             data: BTreeMap::new(),
             editor: None,
+            restores: None,
             apps: None,
             troubled: true,
             switches_network: false,
@@ -304,7 +330,7 @@ impl<'s> Fleet<'s> {
     }
 
     fn through_edits(&mut self, trouble: Duration) -> Result<(), (Rule, String)> {
-        self.editor = Some(edits::SpecEditor::new(self.generator.has_containers()));
+        self.editor = Some(edits::SpecEditor::new(self.generator.has_containers(), self.restores.is_some()));
         self.until(BEGIN.after(Duration::from_secs(5)))?;
         self.repair();
         self.edit();
@@ -357,6 +383,7 @@ impl<'s> Fleet<'s> {
             Step::Tick => self.tick(),
             Step::Begin => self.begin_trouble(),
             Step::Edit => self.edit(),
+            Step::LeadRestores => self.lead_restores(),
             Step::ChangeApp => self.change_app(),
             Step::LoseLeader { phase } => self.lose_leader(phase),
             Step::Exit { host, instance, incarnation, code } => {
