@@ -1,7 +1,9 @@
 //! The background tasks.
 
+mod images;
 pub(crate) mod leader;
 mod moving;
+mod repository;
 mod restore;
 mod snapshot;
 mod step;

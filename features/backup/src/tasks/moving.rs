@@ -1,6 +1,6 @@
 //! The two passes of a move. Each makes a snapshot on the old node, and unpacks it on the new one.
 
-use super::{STOPPED_TIME_MAX, restore, snapshot, step};
+use super::{STOPPED_TIME_MAX, images, repository, snapshot};
 use crate::client::dispatch;
 use crate::error::OrderError;
 use crate::order::{CopyMode, FetchMode, Operation, TakenSnapshot};
@@ -21,7 +21,7 @@ pub(super) struct FirstPass {
 /// Copies the data while its instances run. The result has the order of the parts.
 pub(super) async fn first_pass(agent: &Agent, restore: &Restore) -> Result<Vec<FirstPass>, OrderError> {
     for node in BTreeSet::from_iter(restore.instances.values()) {
-        restore::pull_images(agent, restore, node).await?;
+        images::pull(agent, restore, node).await?;
     }
     let mut passes = Vec::new();
     // One after the other, because the instances need the disk too.
@@ -30,8 +30,8 @@ pub(super) async fn first_pass(agent: &Agent, restore: &Restore) -> Result<Vec<F
         let source = agent.report(move |snapshot| source_of(&snapshot.view, &planned)).await?;
         let (slot, parent) = source.ok_or_else(|| OrderError::DataChanged(part.instance.clone()))?;
         let maintainer = part.repository.maintainer(&slot.node);
-        step::prepare(agent, maintainer, &slot.node, &part.repository, parent.is_some()).await?;
-        step::prepare(agent, maintainer, &part.node, &part.repository, true).await?;
+        repository::prepare(agent, maintainer, &slot.node, &part.repository, parent.is_some()).await?;
+        repository::prepare(agent, maintainer, &part.node, &part.repository, true).await?;
         let taken =
             snapshot::take(agent, &slot, &part.repository, parent, CopyMode::Plain { first_pass: None }).await?;
         snapshot::expire(agent, &slot, &part.repository, &taken).await?;

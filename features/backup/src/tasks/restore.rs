@@ -1,15 +1,14 @@
 //! Leads one restore or move through its phases.
 
-use super::step::{self, RECORD_RETRY};
-use super::{POLL, moving};
+use super::step::RECORD_RETRY;
+use super::{POLL, images, moving, repository};
 use crate::client::{access, dispatch};
 use crate::error::OrderError;
 use crate::order::{FetchMode, Operation, Order};
 use futures_util::future::try_join_all;
 use regrow_agent::Agent;
+use regrow_control::features::data_backup::Request;
 use regrow_control::features::data_backup::restore::{RestoreProgress, RestoreWork, next_work};
-use regrow_control::features::data_backup::{Request, method};
-use regrow_control::features::group::one_off::OneOff;
 use regrow_model::backup::{BackupPlace, Restore, RestorePart};
 use regrow_model::{CauseId, Name, View};
 
@@ -65,11 +64,11 @@ async fn current(agent: &Agent, name: &Name, cause: &CauseId) -> Option<(Restore
 
 async fn fetch(agent: &Agent, restore: &Restore, part: &RestorePart) -> Result<(), OrderError> {
     if let BackupPlace::Node(holder) = &part.repository.place {
-        step::prepare(agent, holder, &part.node, &part.repository, true).await?;
+        repository::prepare(agent, holder, &part.node, &part.repository, true).await?;
     }
     let mut containers = Vec::new();
     if part.contents.values().any(|content| !content.dumps.is_empty()) {
-        containers = pull_images(agent, restore, &part.node).await?;
+        containers = images::pull(agent, restore, &part.node).await?;
     }
     let operation = Operation::Fetch {
         backup: part.backup.clone(),
@@ -79,19 +78,6 @@ async fn fetch(agent: &Agent, restore: &Restore, part: &RestorePart) -> Result<(
         mode: FetchMode::Fresh,
     };
     dispatch::operate(agent, &part.node, &part.repository, operation).await.map(drop)
-}
-
-/// Gets the images of the instances that will start on a node. Returns their containers.
-pub(super) async fn pull_images(agent: &Agent, restore: &Restore, node: &Name) -> Result<Vec<OneOff>, OrderError> {
-    let slots = Vec::from_iter(restore.instances.iter().filter(|(_, at)| *at == node).map(|(id, _)| id.clone()));
-    let target = node.clone();
-    let look = move |view: &View| {
-        let containers = method::containers(view, &slots, &target);
-        (method::images(view, &containers), containers)
-    };
-    let (images, containers) = agent.report(move |snapshot| look(&snapshot.view)).await?;
-    dispatch::send(agent, node, Order::Pull(images)).await?;
-    Ok(containers)
 }
 
 async fn replace(agent: &Agent, restore: &Restore) -> Result<(), OrderError> {

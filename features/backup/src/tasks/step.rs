@@ -7,8 +7,7 @@ use crate::order::{Operation, Outcome};
 use regrow_agent::Agent;
 use regrow_control::features::data_backup::schedule::{DueStep, Work};
 use regrow_control::features::data_backup::{DataSlot, Request, StepReport, StepResult, method};
-use regrow_model::Name;
-use regrow_model::backup::{BackupStep, DataBackup, Integrity, RepositoryAddress, Verification, short_id};
+use regrow_model::backup::{BackupStep, DataBackup, Integrity, Verification, short_id};
 use regrow_node::clock::now;
 use std::time::Duration;
 
@@ -51,23 +50,6 @@ pub(super) async fn report_overdue(agent: &Agent, slot: DataSlot, reason: String
     if let Err(error) = access::record(agent, Request::Report(report)).await {
         tracing::debug!("cannot record a late backup: {error}");
     }
-}
-
-/// Makes sure that a node can open a repository. A worker needs a password of its own there.
-pub(super) async fn prepare(
-    agent: &Agent,
-    maintainer: &Name,
-    user: &Name,
-    repository: &RepositoryAddress,
-    must_exist: bool,
-) -> Result<(), OrderError> {
-    let is_worker = access::is_worker(agent, user).await?;
-    if must_exist && !is_worker {
-        return Ok(());
-    }
-    let key = access::recovery_key(agent).await?;
-    let worker_password = is_worker.then(|| access::worker_password(&key, repository));
-    dispatch::operate(agent, maintainer, repository, Operation::Prepare { must_exist, worker_password }).await.map(drop)
 }
 
 async fn verify(agent: &Agent, due: &DueStep, backup: &DataBackup) -> Result<StepResult, OrderError> {

@@ -1,6 +1,6 @@
 //! Makes one backup: of running instances, or in two passes with a stop between them.
 
-use super::{POLL, STOPPED_TIME_MAX, snapshot, step};
+use super::{POLL, STOPPED_TIME_MAX, repository, snapshot};
 use crate::client::access;
 use crate::error::OrderError;
 use crate::order::{CopyMode, TakenSnapshot, Undumped};
@@ -27,7 +27,7 @@ struct NewBackup {
 }
 
 pub(super) async fn run(agent: &Agent, due: &DueStep, parent: Option<String>) -> Result<StepResult, OrderError> {
-    step::prepare(agent, due.maintainer(), due.node(), &due.repository, parent.is_some()).await?;
+    repository::prepare(agent, due.maintainer(), due.node(), &due.repository, parent.is_some()).await?;
     let stops = method(agent, due).await?.stops;
     let made = if stops.is_empty() { live(agent, due, parent).await } else { stopped(agent, due, parent, stops).await };
     let NewBackup { taken, at, not_stopped } = made?;

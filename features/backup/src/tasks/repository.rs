@@ -1,0 +1,25 @@
+//! Prepares a repository for the node that is to use it.
+
+use crate::client::{access, dispatch};
+use crate::error::OrderError;
+use crate::order::Operation;
+use regrow_agent::Agent;
+use regrow_model::Name;
+use regrow_model::backup::RepositoryAddress;
+
+/// Makes sure that a node can open a repository. A worker needs a password of its own there.
+pub(super) async fn prepare(
+    agent: &Agent,
+    maintainer: &Name,
+    user: &Name,
+    repository: &RepositoryAddress,
+    must_exist: bool,
+) -> Result<(), OrderError> {
+    let is_worker = access::is_worker(agent, user).await?;
+    if must_exist && !is_worker {
+        return Ok(());
+    }
+    let key = access::recovery_key(agent).await?;
+    let worker_password = is_worker.then(|| access::worker_password(&key, repository));
+    dispatch::operate(agent, maintainer, repository, Operation::Prepare { must_exist, worker_password }).await.map(drop)
+}
