@@ -1,7 +1,7 @@
 #!/bin/bash
 # `backup: {command}` runs before a backup. With `backup: stop`, the backup has the files of a stopped program, which starts again
 # even if the agent is killed meanwhile.
-# shellcheck source=tests/backups/lib.sh disable=SC2016
+# shellcheck source=tests/backups/lib.sh disable=SC2016,SC2119
 . "$REPOSITORY/tests/backups/lib.sh"
 
 own_disk 1

@@ -1,7 +1,7 @@
 #!/bin/bash
 # The PostgreSQL of a Compose file moves to another node with all commits. That node loses power, and one command loads the
 # last dump on a third. Nothing is configured for backups.
-# shellcheck source=tests/network/lib.sh disable=SC2016
+# shellcheck source=tests/network/lib.sh disable=SC2016,SC2119
 . "$REPOSITORY/tests/network/lib.sh"
 # shellcheck source=tests/backups/images.sh
 . "$REPOSITORY/tests/backups/images.sh"

@@ -62,9 +62,9 @@ holder=$(newest repository.place.node)
 soon has verified backup ls
 soon is 0 count "${holder#n}" restic
 echo '--- a killed restic on a control node has left a lock, which the worker may not remove'
-repository=$holder/data-backups/repositories/shop-web-0
-RESTIC_PASSWORD=$(regrow backup key) restic -r "$repository" --no-cache check --read-data &
-until [ -n "$(find "$repository/locks" -type f ! -name '*tmp*')" ]; do kill -0 $!; done
+on_holder=$holder/data-backups/repositories/shop-web-0
+RESTIC_PASSWORD=$(regrow backup key) restic -r "$on_holder" --no-cache check --read-data &
+until [ -n "$(find "$on_holder/locks" -type f ! -name '*tmp*')" ]; do kill -0 $!; done
 kill -KILL $!
 exits 137 wait $!
 backup now
