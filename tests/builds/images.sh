@@ -13,9 +13,10 @@ without_docker() { DOCKER_HOST=unix://$PWD/none regrow deploy "$@"; }
 cp /bin/busybox shop/image/bin
 ln -s busybox shop/image/bin/sh
 write shop/image/etc/passwd www:x:1234:1234::/:/bin/sh
+mkdir -p shop/image/var/empty
 write shop/image/private.key stays-at-home
 write shop/image/.dockerignore '*.key'
-write shop/image/Dockerfile.prod 'FROM scratch AS site' 'COPY . /' 'ARG WORD' 'RUN echo "$WORD" >/index.html' 'USER www' 'EXPOSE 3000' \
+write shop/image/Dockerfile.prod 'FROM scratch AS site' 'COPY . /' 'RUN test -d /var/empty' 'ARG WORD' 'RUN echo "$WORD" >/index.html' 'USER www' 'EXPOSE 3000' \
     'CMD ["busybox", "httpd", "-f", "-p", "3000"]' 'FROM site' 'RUN exit 9'
 write shop/common/base.yaml 'services: {site: {build: {context: ../image, dockerfile: Dockerfile.prod, target: site}, expose: [3000], init: true}}'
 write shop/compose.override.yaml 'services: {front: {build: {args: [WORD=overridden]}}}'

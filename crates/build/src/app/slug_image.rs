@@ -1,7 +1,7 @@
 //! The images of a slug, from the Dockerfiles of its app.
 
 use super::Slug;
-use crate::error::{Error, Result};
+use crate::error::{Cannot, Error, Result};
 use crate::tree::{self, Entry, Listing};
 use crate::{docker, program};
 use ignore::gitignore::{Gitignore, GitignoreBuilder};
@@ -9,8 +9,8 @@ use regrow_model::Name;
 use regrow_model::app::{BuiltImage, join};
 use regrow_model::spec::ImageSource;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
-use std::path::Path;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Component, Path};
 use std::process::Command;
 use std::time::Duration;
 
@@ -118,6 +118,26 @@ impl<'a> Slug<'a> {
         });
         let mut context = Slug::new(self.scratch, self.folder);
         context.add("", self.folder, files).map(|()| context)
+    }
+
+    /// The folders of a context that have no entries. [`Slug::image_context`] has only files.
+    pub fn empty_folders(&self, source: &ImageSource) -> Result<Vec<String>> {
+        let files = self.context_files(source)?;
+        let parents = BTreeSet::from_iter(files.keys().filter_map(|path| path.parent()));
+        let empty = files.iter().filter(|(path, entry)| **entry == Entry::Folder && !parents.contains(path.as_path()));
+        Ok(empty.filter_map(|(path, _)| path.to_str().map(str::to_owned)).collect())
+    }
+
+    /// Creates the result of [`Slug::empty_folders`] in this folder.
+    pub fn create_empty_folders(&self, folders: &[String]) -> Result<()> {
+        for folder in folders.iter().map(Path::new) {
+            if !folder.components().all(|part| matches!(part, Component::Normal(_))) {
+                return Err(Error::Input(format!("the folder {} is outside the context", folder.display())));
+            }
+            let path = tree::place(self.folder, folder)?;
+            std::fs::create_dir_all(&path).cannot("create", &path)?;
+        }
+        Ok(())
     }
 
     /// The paths of `VOLUME` in any image; empty if this machine does not have it.

@@ -53,6 +53,9 @@ pub(crate) struct Refresh {
 pub(crate) struct ImageOrder {
     pub(crate) source: ImageSource,
     pub(crate) options: ImageOptions,
+    /// A tree has none, but a Dockerfile can rely on them.
+    #[serde(default)]
+    pub(crate) empty_folders: Vec<String>,
     pub(crate) timeout: Span,
 }
 

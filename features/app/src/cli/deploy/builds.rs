@@ -67,7 +67,8 @@ impl Builds<'_> {
             Some(BuildPlace::Server) => {
                 let context = self.send(slug.image_context(&source)?, None).await?;
                 let key = source.key();
-                let order = ImageOrder { source, options, timeout: self.timeout };
+                let empty_folders = slug.empty_folders(&source)?;
+                let order = ImageOrder { source, options, empty_folders, timeout: self.timeout };
                 let PackedImage { entries, facts } = self.follow(context, BuildTarget::Image(Box::new(order))).await?;
                 slug.files.extend(entries.into_iter().map(|(path, entry)| (path, SlugFile::OnNode(entry))));
                 slug.images.insert(key, facts);

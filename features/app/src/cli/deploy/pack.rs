@@ -85,9 +85,11 @@ impl Pack {
 
 impl PackImage {
     pub(super) fn run(self) -> Result<(), Failure> {
-        let ImageOrder { source, options, .. } = serde_json::from_reader(std::io::stdin()).map_err(Failure::usage)?;
+        let ImageOrder { source, options, empty_folders, .. } =
+            serde_json::from_reader(std::io::stdin()).map_err(Failure::usage)?;
         let scratch = CacheFolder::of_environment().scratch()?;
         let mut slug = Slug::new(&scratch, &self.folder);
+        slug.create_empty_folders(&empty_folders)?;
         slug.add_image_from(&self.folder, &self.deploy, &source, &options)?;
         let facts = slug.images[&source.key()].clone();
         let blobs = Blobs { folder: self.blobs };
