@@ -16,6 +16,7 @@ pub mod keys;
 pub mod node;
 pub mod plan;
 pub mod progress;
+pub mod restored_store;
 pub mod run_log;
 pub mod saved_login;
 pub mod snapshot_file;

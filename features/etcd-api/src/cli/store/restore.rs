@@ -3,18 +3,12 @@
 use clap::Args;
 use regrow_agent::is_in_use;
 use regrow_client::exit::{Code, Failure, print_json, say};
-use regrow_client::progress::Progress;
+use regrow_client::restored_store;
 use regrow_client::store_target::failed;
 use regrow_client::target::Target;
-use regrow_encryption::{EncryptedDisk, MasterKeySource, MasterKeys, WrappedKey};
-use regrow_model::Key;
-use regrow_model::key::STORE_MEMBERS;
-use regrow_model::secret::Keyring;
-use regrow_store::backup::{self, BackupError, Checksum, Summary};
-use regrow_store::disk::{Disk, RealDisk};
-use regrow_store::relocate::{RESERVED, Standing};
-use regrow_store::{DeleteRangeRequest, Engine, Error, Options, RangeRequest, Store};
-use regrow_text::size;
+use regrow_encryption::{MasterKeySource, MasterKeys};
+use regrow_store::backup::{BackupError, Checksum};
+use regrow_store::relocate::Standing;
 use serde_json::json;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -71,7 +65,8 @@ impl Restore {
         let checksum = if self.skip_hash_check { Checksum::Skipped } else { Checksum::Required };
         let masters = Arc::new(MasterKeys::new(self.master_key.clone().unwrap_or_default()));
         let keys = masters.clone();
-        let worked = tokio::task::spawn_blocking(move || restore(&file, &folder.join("store"), checksum, &keys));
+        let worked =
+            tokio::task::spawn_blocking(move || restored_store::create(&file, &folder.join("store"), checksum, &keys));
         let told = match worked.await {
             Ok(told) => told.map_err(|error| refused(&self.file, &data, error)),
             Err(error) => Err(Failure::failed(format!("the restore was aborted: {error}"))),
@@ -128,11 +123,10 @@ impl Restore {
     ///
     /// Errors: `--master-key` does not open them. The store is then removed.
     async fn prepare(&self, folder: &Path, masters: &MasterKeys) -> Result<Option<std::io::Error>, Failure> {
-        let engine = open(folder, masters).map_err(failed)?;
-        forget_places(&engine).await.map_err(failed)?;
-        let keyring = engine.range(RangeRequest::key(Key::Keyring.to_string())).await.map_err(failed)?.kvs.pop();
+        let engine = restored_store::open(folder, masters).await.map_err(failed)?;
+        let secrets_error = restored_store::secrets_error(&engine, masters).await.map_err(failed)?;
         engine.close();
-        match keyring.and_then(|keyring| open_data_keys(&keyring.value, masters).err()) {
+        match secrets_error {
             Some(error) if self.master_key.is_some() => {
                 std::fs::remove_dir_all(folder)
                     .map_err(|error| Failure::failed(format!("cannot remove {}: {error}", folder.display())))?;
@@ -147,53 +141,12 @@ impl Restore {
     }
 }
 
-fn open_data_keys(keyring: &[u8], masters: &MasterKeys) -> std::io::Result<()> {
-    let Keyring { master, data_keys, .. } = serde_json::from_slice(keyring)?;
-    data_keys
-        .into_iter()
-        .try_for_each(|sealed| masters.unwrap_key(&WrappedKey { master: master.clone(), sealed }).map(drop))
-}
-
-/// An encrypted snapshot becomes an encrypted store, with a new data key.
-fn restore(file: &Path, folder: &Path, checksum: Checksum, masters: &MasterKeys) -> Result<Summary, BackupError> {
-    let mut bar = Progress::new();
-    let progress = |done, of| bar.at(done, of, &size(done));
-    let Some(snapshot) = regrow_client::snapshot_file::encrypted(file)? else {
-        return backup::restore(file, folder, checksum, progress);
-    };
-    let encrypt = |plain| {
-        let disk = EncryptedDisk::new(plain, masters)?;
-        disk.convert(Some(&masters.for_sealing(&snapshot.footer.key.master)?))?;
-        Ok(Arc::new(disk) as Arc<dyn Disk>)
-    };
-    backup::restore_through(snapshot.open(masters).map_err(BackupError::Read)?, folder, checksum, encrypt, progress)
-}
-
 /// Whether the agent of a data folder uses a store that another agent hosts, or an etcd.
 fn is_elsewhere(data: &Path) -> bool {
     let standing = std::fs::read(data.join("store.json")).ok();
     let standing = standing.and_then(|text| serde_json::from_slice::<Standing>(&text).ok());
     let own = std::fs::read_to_string(data.join("agent.id")).unwrap_or_default();
     standing.is_some_and(|standing| standing.place.host.as_deref() != Some(own.trim()))
-}
-
-fn open(folder: &Path, masters: &MasterKeys) -> Result<Engine, Error> {
-    let disk = RealDisk::open(folder).and_then(|disk| EncryptedDisk::new(Arc::new(disk), masters));
-    let disk = disk.map_err(|source| Error::Disk {
-        action: "open",
-        file: folder.display().to_string(),
-        source: source.into(),
-    })?;
-    Engine::open_at(Arc::new(disk), folder.to_owned(), Options::default())
-}
-
-/// Removes what a backup says of where the store was, and of its members there: agents would go to the old ones.
-async fn forget_places(engine: &Engine) -> Result<(), Error> {
-    let members = Key::StoreMembers.to_string();
-    for prefix in [RESERVED, STORE_MEMBERS, &members] {
-        engine.delete_range(DeleteRangeRequest::prefix(prefix.to_owned())).await?;
-    }
-    Ok(())
 }
 
 fn refused(file: &Path, data: &Path, error: BackupError) -> Failure {
