@@ -30,7 +30,7 @@ pub(crate) fn is_installed() -> bool {
 
 pub(crate) async fn install(log: &BuildLog) -> Result<(), ServerBuildError> {
     let mut shell = program::command("sh");
-    shell.args(["-c", include_str!("install_docker.sh")]);
+    shell.args(["-c", regrow_node::INSTALL_DOCKER]);
     run("apt-get install docker.io", shell, &[], INSTALL_TIME_MAX, log).await.map(drop)
 }
 
