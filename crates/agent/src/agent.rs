@@ -239,6 +239,7 @@ pub fn order(error: &regrow_control::apply::OrderError) -> AgentError {
         | OrderError::Pool(PoolError::NotFound(_))
         | OrderError::Secret(SecretError::NotFound(_))
         | OrderError::Registry(RegistryError::NotFound(_)) => AgentError::NotFound(error.to_string()),
+        OrderError::Backup(BackupError::NoReleaseFiles(_)) => AgentError::Unavailable(error.to_string()),
         _ => AgentError::Refused(error.to_string()),
     }
 }

@@ -34,6 +34,16 @@ pub struct BackupCatalog {
     pub pruned_at: Time,
 }
 
+/// The backups of the store, the keys and the releases: `/regrow/observed/cluster-backup`. They exist only off-site.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ClusterBackups {
+    /// Its repositories belong to no app.
+    pub catalog: BackupCatalog,
+    /// The newest backup has the store at this revision, or at a later one.
+    pub revision: Revision,
+}
+
 /// A restic repository with backups of one slot.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Repository {

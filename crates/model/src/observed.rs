@@ -181,6 +181,9 @@ pub struct Data {
     /// The removed app that has left this data, until the slot starts again.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub removed_app: Option<Box<crate::app::RemovedApp>>,
+    /// `regrow cluster restore` has replaced its node by an empty machine. The slot waits for the restore of its backup.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_restore: bool,
 }
 
 impl Data {
@@ -195,6 +198,7 @@ impl Data {
             datasets: Vec::new(),
             moved_after: None,
             removed_app: None,
+            awaits_restore: false,
         }
     }
 

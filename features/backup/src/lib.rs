@@ -10,6 +10,7 @@ mod api;
 /// `regrow backup`.
 pub mod cli;
 mod client;
+pub mod cluster;
 mod database;
 mod error;
 pub mod helper;

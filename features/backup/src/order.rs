@@ -4,9 +4,9 @@ use crate::error::OrderError;
 use regrow_control::features::data_backup::DataSource;
 use regrow_control::features::data_backup::method::{NeededImage, Preparation};
 use regrow_control::features::group::one_off::OneOff;
-use regrow_model::InstanceId;
 use regrow_model::backup::{BackupContent, DatabaseEngine};
 use regrow_model::data::{DataLocation, ExpectedData, Marker};
+use regrow_model::{InstanceId, Revision};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -29,6 +29,8 @@ pub(crate) type FileTime = (i64, i64);
 pub(crate) enum Order {
     /// Work on a repository.
     Restic(RepositoryAccess, Operation),
+    /// Makes a snapshot of the store, from this revision on, with the keys and the releases.
+    TakeCluster { access: RepositoryAccess, parent: Option<String>, revision: Revision },
     /// Fails unless the node has the current data of this slot.
     CheckData { instance: InstanceId, expected: Vec<(DataLocation, ExpectedData)> },
     /// Gets images onto the node.
@@ -64,6 +66,8 @@ pub(crate) enum CopyMode {
     Live(Preparation),
     /// It has the files as they are, in one of the two passes around a stop. The second pass has the start of the first.
     Plain { first_pass: Option<FileTime> },
+    /// It has the files as they are, and nothing changes them any more.
+    Immutable,
 }
 
 /// What a fetch does with the files of an earlier one.
@@ -144,6 +148,7 @@ impl Order {
                 _,
                 Operation::Prepare { .. } | Operation::Verify { .. } | Operation::Unlock | Operation::Prune { .. },
             )
+            | Order::TakeCluster { .. }
             | Order::CheckData { .. }
             | Order::Pull(_) => Vec::new(),
         }

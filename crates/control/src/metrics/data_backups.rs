@@ -2,18 +2,20 @@
 
 use super::MetricKind::Gauge;
 use super::Page;
-use crate::features::data_backup::{self, DataBackupStatus};
+use crate::features::data_backup::{self, BackupState};
 use regrow_model::{Time, View};
 
 pub(super) fn write(page: &mut Page, view: &View) {
-    let all = data_backup::statuses(view);
+    let of_slots = data_backup::statuses(view).into_iter().map(|status| (status.instance.to_string(), status.state));
+    let of_cluster = data_backup::cluster_state(view).map(|state| ("cluster".to_owned(), state));
+    let all = Vec::from_iter(of_slots.chain(of_cluster));
     if all.is_empty() {
         return;
     }
-    let mut write = |name, help, value: fn(&DataBackupStatus) -> f64| {
+    let mut write = |name, help, value: fn(&BackupState) -> f64| {
         let mut metric = page.metric(name, Gauge, help);
-        for status in &all {
-            metric.add(&[("slot", &status.instance.to_string())], value(status));
+        for (slot, state) in &all {
+            metric.add(&[("slot", slot)], value(state));
         }
     };
     let help = "When the newest backup of an instance's data began; 0 if there is none.";

@@ -95,6 +95,7 @@ impl Scope {
             | Key::Notice(_)
             | Key::Pool(_)
             | Key::Backup(_)
+            | Key::ClusterBackups
             | Key::RecoveryKey
             | Key::Checkout(..)
             | Key::Certificate(_)

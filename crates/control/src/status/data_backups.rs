@@ -5,11 +5,13 @@ use super::terminal::Paint;
 use std::fmt::Write;
 
 pub(super) fn lines(out: &mut String, status: &Status, paint: &Paint) {
-    let names = status.data_backups.iter().map(|backups| backups.instance.to_string().len());
-    let Some(width) = names.max() else { return };
+    let of_slots = status.data_backups.iter().map(|backups| (backups.instance.to_string(), &backups.state));
+    let of_cluster = status.cluster_backups.iter().map(|state| ("cluster".to_owned(), state));
+    let all = Vec::from_iter(of_slots.chain(of_cluster));
+    let Some(width) = all.iter().map(|(name, _)| name.len()).max() else { return };
     let _ = writeln!(out, "\n{}", paint.paint("1", "backups"));
-    for backups in &status.data_backups {
-        let _ = writeln!(out, "  {:<width$}  {}", backups.instance.to_string(), backups.summary(status.at));
+    for (name, backups) in all {
+        let _ = writeln!(out, "  {name:<width$}  {}", backups.summary(status.at));
         for problem in backups.problems.values() {
             let _ = writeln!(out, "    {}", paint.paint("31", problem));
         }

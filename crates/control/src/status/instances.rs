@@ -203,6 +203,7 @@ mod tests {
             pools: Vec::new(),
             backups: Vec::new(),
             data_backups: Vec::new(),
+            cluster_backups: None,
             store_members: Vec::new(),
             waiting: Vec::new(),
             encryption: Default::default(),

@@ -6,7 +6,7 @@ use super::services::{ServiceStatus, services};
 use super::store_members::{self, StoreMemberStatus};
 use crate::features::app::{Deploy, DeployStatus, Progress};
 use crate::features::canary::CanaryStatus;
-use crate::features::data_backup::{self, DataBackupStatus};
+use crate::features::data_backup::{self, BackupState, DataBackupStatus};
 use crate::features::instance::status::{InstanceStatus, instance};
 use crate::features::machines::{self, MachineGroupStatus};
 use crate::features::network::{self, TunnelHealth, TunnelStatus};
@@ -81,6 +81,9 @@ pub struct Status {
     /// The instances whose data is backed up.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub data_backups: Vec<DataBackupStatus>,
+    /// The off-site backups of the store, the keys and the releases.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cluster_backups: Option<BackupState>,
     /// Members of the store, if several nodes keep it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub store_members: Vec<StoreMemberStatus>,
@@ -307,6 +310,7 @@ pub fn status(view: &View, held: &[Held], now: Time) -> Status {
         templates,
         backups: backups::backups(view, now),
         data_backups: data_backup::statuses(view),
+        cluster_backups: data_backup::cluster_state(view),
         store_members: store_members::store_members(view),
         encryption: secret::problems(view),
         waiting,

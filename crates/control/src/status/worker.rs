@@ -12,5 +12,11 @@ pub fn of_worker(view: &View, node: &Name, held: &[Held], now: Time) -> Status {
     for (name, group) in &mut own.groups {
         Arc::make_mut(&mut group.value).spec.size = view.assignments_of(name).count() as u32;
     }
-    Status { partial: true, encryption: Vec::new(), data_backups: Vec::new(), ..status(&own, held, now) }
+    Status {
+        partial: true,
+        encryption: Vec::new(),
+        data_backups: Vec::new(),
+        cluster_backups: None,
+        ..status(&own, held, now)
+    }
 }

@@ -19,7 +19,7 @@ pub use indexes::{Endpoints, HasNode, InstanceTable};
 pub use unknown::Unknown;
 
 use crate::app::{ArchivedCommit, Checkout, DeployState, Edition, Owners, Release};
-use crate::backup::{BackupCatalog, BackupStop, RecoveryKey, Restore};
+use crate::backup::{BackupCatalog, BackupStop, ClusterBackups, RecoveryKey, Restore};
 use crate::condition::Condition;
 use crate::key::{BadRecord, Keep, KeyPart, ROOT};
 use crate::machines::{MachineGroupState, Notice};
@@ -154,6 +154,8 @@ records! {
     /// The backups of an instance's data.
     DataBackup(instance: InstanceId) = "observed/data-backup", BackupCatalog,
         data_backups: BTreeMap<InstanceId, Entry<BackupCatalog>>;
+    /// The backups of the store, the keys and the releases.
+    ClusterBackups = "observed/cluster-backup", ClusterBackups, cluster_backups: Option<Entry<ClusterBackups>>;
     /// The instances that are stopped for the backup of an instance's data.
     BackupStop(instance: InstanceId) = "desired/backup-stop", BackupStop,
         backup_stops: BTreeMap<InstanceId, Entry<BackupStop>>;

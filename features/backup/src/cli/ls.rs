@@ -13,7 +13,7 @@ pub(super) async fn run(client: &Client, selection: &Selection, json: bool) -> R
     if json {
         return print_json(&listing);
     }
-    if listing.instances.is_empty() && listing.backups.is_empty() {
+    if listing.instances.is_empty() && listing.backups.is_empty() && listing.cluster.is_none() {
         say("No instance has data here, and there are no backups.");
         return Ok(());
     }
@@ -53,8 +53,10 @@ fn row(ListedBackup { instance, repository, backup }: &ListedBackup) -> Vec<Stri
 
 fn summary(listing: &BackupListing) -> String {
     let mut text = String::new();
-    for status in &listing.instances {
-        text += &format!("{}: {}\n", status.instance, status.summary(listing.at));
+    let of_slots = listing.instances.iter().map(|status| (status.instance.to_string(), &status.state));
+    let of_cluster = listing.cluster.iter().map(|state| ("store, keys and releases".to_owned(), state));
+    for (name, status) in of_slots.chain(of_cluster) {
+        text += &format!("{name}: {}\n", status.summary(listing.at));
         text.extend(status.problems.values().chain(&status.notes).map(|line| format!("  {}\n", plain(line))));
     }
     for (name, restore) in listing.restores.iter().filter(|(_, restore)| restore.phase != RestorePhase::Done) {

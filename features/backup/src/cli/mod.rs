@@ -1,13 +1,15 @@
 mod download;
 mod ls;
 mod moving;
+mod recovery;
 mod restore;
 mod run;
 mod wait;
 
 pub use moving::DataMove;
+pub use recovery::{recovery_key, restore_awaited};
+pub use restore::time as parse_time;
 
-use crate::api::backups::BACKUPS;
 use clap::{Args, Subcommand};
 use regrow_client::exit::{Failure, print, print_json, say};
 use regrow_client::target::Target;
@@ -84,8 +86,10 @@ impl Backup {
             Verb::Verify => run::step(&client, &selection, BackupStep::Verify, self.json).await,
             Verb::Restore(restore) => restore.run(&client, selection, self.json).await,
             Verb::Key => {
-                let key: String = client.post(&format!("{BACKUPS}/key"), &()).await?;
-                say("This key opens all backups of the cluster, also as RESTIC_PASSWORD. Keep it outside the cluster.");
+                let key = recovery_key(&client).await?;
+                say(
+                    "This key opens all backups and secrets of the cluster, also as RESTIC_PASSWORD. Keep it outside the cluster.",
+                );
                 if self.json { print_json(&key) } else { print(&format!("{key}\n")) }
             }
         }

@@ -93,7 +93,9 @@ impl Restore {
         request.confirmed = Some(plan.id());
         let applied: Applied = client.post(&format!("{BACKUPS}/restore"), &request).await?;
         say("The cluster now carries it out, also if you end this command.");
-        follow(client, &request.selection, &plan.name, &applied).await
+        follow(client, &request.selection, &plan.name, &applied).await?;
+        say("The data is restored. `regrow status` shows its instances.");
+        Ok(())
     }
 }
 
@@ -130,7 +132,12 @@ fn described(plan: &RestorePlan, now: Time) -> String {
     text
 }
 
-async fn follow(client: &Client, selection: &Selection, name: &Name, applied: &Applied) -> Result<(), Failure> {
+pub(super) async fn follow(
+    client: &Client,
+    selection: &Selection,
+    name: &Name,
+    applied: &Applied,
+) -> Result<(), Failure> {
     let own = |listing: &BackupListing| {
         listing.restores.get(name).filter(|restore| Some(&restore.cause) == applied.cause.as_ref()).cloned()
     };
@@ -151,11 +158,11 @@ async fn follow(client: &Client, selection: &Selection, name: &Name, applied: &A
         let hint = "no data was changed; `regrow backup ls` lists other backups for --backup";
         return Err(Failure::failed(format!("cannot restore {name}: {why}\n  {hint}")));
     }
-    say("The data is restored. `regrow status` shows its instances.");
     Ok(())
 }
 
-fn time(text: &str) -> Result<Time, Failure> {
+/// Reads the value of `--at`.
+pub fn time(text: &str) -> Result<Time, Failure> {
     let wrong =
         || Failure::usage("write a time such as 2026-12-23T07:00:00Z or \"2026-12-23 07:00\", or an age such as 2h");
     if let Ok(age) = humantime::parse_duration(text) {

@@ -16,7 +16,11 @@ pub(crate) struct Scratch(PathBuf);
 
 impl BackupFolder {
     pub(crate) fn of(agent: &Agent) -> BackupFolder {
-        let data = std::path::absolute(&agent.data).unwrap_or_else(|_| agent.data.clone());
+        BackupFolder::in_data(&agent.data)
+    }
+
+    pub(crate) fn in_data(data: &Path) -> BackupFolder {
+        let data = std::path::absolute(data).unwrap_or_else(|_| data.to_owned());
         BackupFolder(data.join("data-backups"))
     }
 

@@ -3,6 +3,7 @@
 use super::folder::BackupFolder;
 use super::restic::Restic;
 use super::staging::Staging;
+use crate::cluster::collect::ClusterFiles;
 use crate::database::DUMPS;
 use crate::database::dump::{self, Dumps};
 use crate::database::load::{Unpacked, load_all};
@@ -31,6 +32,11 @@ pub(crate) async fn carry_out(agent: &Agent, order: Order) -> Result<Outcome, Or
     let paths = data_paths(agent, &order).await?;
     match order {
         Order::Restic(access, operation) => operate(agent, &access, operation, paths).await,
+        Order::TakeCluster { access, parent, revision } => {
+            let files = ClusterFiles::collect(agent, revision).await?;
+            let operation = Operation::Take { sources: files.sources(), parent, mode: CopyMode::Immutable };
+            operate(agent, &access, operation, files.paths.clone()).await
+        }
         Order::CheckData { instance, expected } => {
             for (location, expected) in &expected {
                 let looked = agent.world.data().mismatch(&instance, location, expected).await;

@@ -72,10 +72,20 @@ pub(crate) struct Finished {
 impl Restic {
     /// Installs restic if this node has none. The scratch folder must outlive the result.
     pub(crate) async fn new(agent: &Agent, access: &RepositoryAccess, scratch: &Scratch) -> Result<Restic, OrderError> {
-        let folder = BackupFolder::of(agent);
         let mirror = agent.inspect(|reconciler| reconciler.view().cluster.as_ref()?.runtimes.mirror.clone()).await?;
+        Restic::in_data(&agent.data, mirror.as_deref(), access, scratch).await
+    }
+
+    /// The same for a data folder, whose agent need not run. `mirror`: see `runtimes.mirror`.
+    pub(crate) async fn in_data(
+        data: &Path,
+        mirror: Option<&str>,
+        access: &RepositoryAccess,
+        scratch: &Scratch,
+    ) -> Result<Restic, OrderError> {
+        let folder = BackupFolder::in_data(data);
         let mut restic = Restic {
-            program: install::restic(&folder, mirror.as_deref()).await?,
+            program: install::restic(&folder, mirror).await?,
             flags: vec![format!("--cache-dir={}", folder.cache().display()), "--cleanup-cache".to_owned()],
             environment: BTreeMap::new(),
             secrets: vec![access.password.clone()],
@@ -85,12 +95,11 @@ impl Restic {
         let name = &access.name;
         let repository = match &access.server {
             RepositoryServer::OwnAgent => {
-                let socket =
-                    std::path::absolute(agent.data.join("regrow.sock")).map_err(cannot("find", &agent.data))?;
+                let socket = std::path::absolute(data.join("regrow.sock")).map_err(cannot("find", data))?;
                 format!("rest:http+unix://{}:{REPOSITORIES}/{name}/", socket.display())
             }
             RepositoryServer::Agent(url) => {
-                restic.use_node_certificate(&agent.data, scratch)?;
+                restic.use_node_certificate(data, scratch)?;
                 format!("rest:{url}{REPOSITORIES}/{name}/")
             }
             RepositoryServer::Offsite(target) => restic.use_target(target, access)?,

@@ -70,7 +70,7 @@ impl<'a> Snapshot<'a> {
             self.add(source, &paths[&source.location])?;
         }
         match self.mode {
-            CopyMode::Live(_) => {}
+            CopyMode::Live(_) | CopyMode::Immutable => {}
             CopyMode::Plain { first_pass: None } => {
                 for (location, content) in &self.contents {
                     passes::flush(&top.join(&content.path)).map_err(cannot("flush", location))?;
@@ -132,7 +132,7 @@ impl<'a> Snapshot<'a> {
         content.files += inventory.files;
         content.bytes += inventory.bytes;
         for (database, found) in &inventory.databases {
-            if matches!(self.mode, CopyMode::Plain { .. }) {
+            if !matches!(self.mode, CopyMode::Live(_)) {
                 if !metadata.is_dir() {
                     self.add_journals(path, database).map_err(cannot("copy", path))?;
                 }

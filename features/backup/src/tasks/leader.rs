@@ -1,11 +1,12 @@
 //! The leader's loop: it starts the steps and the restores that are due, and keeps them apart.
 
-use super::{restore, step};
+use super::{cluster, restore, step};
 use crate::client::access;
 use regrow_agent::task::TaskSet;
 use regrow_agent::{Agent, Ticker};
 use regrow_api::AgentError;
 use regrow_control::features::data_backup::Request;
+use regrow_control::features::data_backup::cluster::next_step;
 use regrow_control::features::data_backup::restore::due_restore;
 use regrow_control::features::data_backup::schedule::{self, Schedule};
 use regrow_model::backup::Restore;
@@ -31,10 +32,12 @@ struct Running {
     /// At most one for each slot, with the node that runs restic.
     steps: BTreeMap<InstanceId, (Name, AbortHandle)>,
     restores: BTreeMap<Name, (CauseId, AbortHandle)>,
+    /// The step for the backups of the cluster itself.
+    of_cluster: Option<AbortHandle>,
 }
 
 /// The tables whose changes cannot wait for the period.
-type Inputs = [TableVersion; 4];
+type Inputs = [TableVersion; 5];
 
 pub(crate) async fn run(agent: Agent, mut ticker: Ticker) {
     ticker.ignore_instances(true);
@@ -60,8 +63,9 @@ impl Running {
         self.resume_abandoned(agent).await?;
         let look = |view: &View| (inputs(view), view.data.is_empty() && view.restores.is_empty());
         let (inputs, is_idle) = agent.inspect(move |reconciler| look(reconciler.view())).await?;
+        let period = self.start_for_cluster(agent).await?.min(PERIOD);
         if is_idle {
-            return Ok((inputs, PERIOD));
+            return Ok((inputs, period));
         }
         let plan = |view: &View| (schedule::plan(view, now()), active_restores(view), due_restore(view, now()));
         let (schedule, restores, automatic) = agent.report(move |snapshot| plan(&snapshot.view)).await?;
@@ -70,10 +74,26 @@ impl Running {
         {
             tracing::debug!("cannot start the restore of a lost node's data: {error}");
         }
-        let wait = schedule.recheck_at.map_or(PERIOD, |at| at.since(now()).min(PERIOD));
+        let wait = schedule.recheck_at.map_or(period, |at| at.since(now()).min(period));
         self.start_restores(agent, restores);
         self.start_steps(agent, schedule).await;
         Ok((inputs, wait))
+    }
+
+    /// Returns the time until its next step.
+    async fn start_for_cluster(&mut self, agent: &Agent) -> Result<Duration, AgentError> {
+        if self.of_cluster.as_ref().is_some_and(|task| !task.is_finished()) {
+            return Ok(PERIOD);
+        }
+        if !agent.inspect(|reconciler| has_target(reconciler.view())).await? {
+            return Ok(PERIOD);
+        }
+        match agent.report(|snapshot| next_step(&snapshot.view, &snapshot.node)).await? {
+            Some(due) if due.at <= now() => self.of_cluster = Some(self.tasks.spawn(cluster::run(agent.clone(), due))),
+            Some(later) => return Ok(later.at.since(now())),
+            None => {}
+        }
+        Ok(PERIOD)
     }
 
     /// Lets the instances start that a cancelled step or an earlier leader has stopped.
@@ -132,7 +152,12 @@ async fn until_changed(agent: &Agent, ticker: &mut Ticker, known: Inputs) {
 
 fn inputs(view: &View) -> Inputs {
     let versions = &view.versions;
-    [versions.data_backups, versions.restores, versions.data, versions.cluster]
+    [versions.data_backups, versions.restores, versions.data, versions.cluster, versions.cluster_backups]
+}
+
+fn has_target(view: &View) -> bool {
+    let section = view.cluster.as_ref().and_then(|cluster| cluster.backups.as_ref());
+    section.is_some_and(|backups| backups.to.is_some())
 }
 
 fn active_restores(view: &View) -> Vec<(Name, Restore)> {

@@ -1,5 +1,6 @@
 //! The background tasks.
 
+mod cluster;
 mod images;
 pub(crate) mod leader;
 mod moving;

@@ -15,6 +15,7 @@ use regrow_model::{CauseId, Name, View};
 /// Ends when the restore with this cause has ended, or was replaced by another.
 pub(super) async fn drive(agent: Agent, name: Name, cause: CauseId) {
     let mut first_pass = None;
+    let mut failures = 0;
     while let Some((restore, work)) = current(&agent, &name, &cause).await {
         if !restore.is_active() {
             return discard(&agent, &restore).await;
@@ -47,7 +48,8 @@ pub(super) async fn drive(agent: Agent, name: Name, cause: CauseId) {
         tracing::debug!("restore of {name}: {progress:?}");
         let recorded = access::record(&agent, Request::Advance(name.clone(), cause.clone(), progress)).await;
         if recorded.is_err() || has_failed && restore.holds_instances() {
-            tokio::time::sleep(RECORD_RETRY).await;
+            failures += 1;
+            tokio::time::sleep(RECORD_RETRY.after(failures)).await;
         }
     }
 }

@@ -5,14 +5,15 @@ use crate::client::{access, dispatch};
 use crate::error::OrderError;
 use crate::order::{Operation, Outcome};
 use regrow_agent::Agent;
+use regrow_backoff::Backoff;
 use regrow_control::features::data_backup::schedule::{DueStep, Work};
 use regrow_control::features::data_backup::{DataSlot, Request, StepReport, StepResult, method};
-use regrow_model::backup::{BackupStep, DataBackup, Integrity, Verification, short_id};
+use regrow_model::Name;
+use regrow_model::backup::{BackupStep, DataBackup, Integrity, RepositoryAddress, Verification, short_id};
 use regrow_node::clock::now;
-use std::time::Duration;
 
-/// The pause before a result is offered to the store again.
-pub(super) const RECORD_RETRY: Duration = Duration::from_secs(2);
+/// The pauses before a result is offered to the store again.
+pub(super) const RECORD_RETRY: Backoff = Backoff::secs(1, 10);
 
 pub(super) async fn run(agent: Agent, due: DueStep) {
     let step = due.work.step();
@@ -20,26 +21,37 @@ pub(super) async fn run(agent: Agent, due: DueStep) {
     let result = match &due.work {
         Work::Take { parent } => take::run(&agent, &due, parent.clone()).await,
         Work::Verify(backup) => verify(&agent, &due, backup).await,
-        Work::Prune(expired) => {
-            let operation = Operation::Prune { expired: expired.clone() };
-            let pruned = dispatch::operate(&agent, due.node(), &due.repository, operation).await;
-            pruned.map(|_| StepResult::Pruned(expired.clone()))
-        }
+        Work::Prune(expired) => prune(&agent, due.node(), &due.repository, expired).await,
     };
-    let result = result.unwrap_or_else(|error| {
-        let reason = format!("{error} (repository {} on {})", due.repository.name, due.repository.place);
-        match error {
-            OrderError::Damaged(_) | OrderError::RepositoryMissing => {
-                StepResult::Damaged(due.repository.clone(), reason)
-            }
-            _ => StepResult::Failed(reason),
-        }
-    });
+    let result = result.unwrap_or_else(|error| failure(&error, &due.repository));
     let report = StepReport { instance: due.slot.id, app: due.slot.app, step, request: due.request, result };
-    // Otherwise the step would be due again at once.
-    while let Err(error) = access::record(&agent, Request::Report(report.clone())).await {
-        tracing::debug!("{}: cannot record the result of a backup: {error}", report.instance);
-        tokio::time::sleep(RECORD_RETRY).await;
+    record(&agent, Request::Report(report)).await;
+}
+
+pub(super) async fn prune(
+    agent: &Agent,
+    node: &Name,
+    repository: &RepositoryAddress,
+    expired: &[String],
+) -> Result<StepResult, OrderError> {
+    dispatch::operate(agent, node, repository, Operation::Prune { expired: expired.to_vec() }).await?;
+    Ok(StepResult::Pruned(expired.to_vec()))
+}
+
+pub(super) fn failure(error: &OrderError, repository: &RepositoryAddress) -> StepResult {
+    let reason = format!("{error} (repository {} on {})", repository.name, repository.place);
+    match error {
+        OrderError::Damaged(_) | OrderError::RepositoryMissing => StepResult::Damaged(repository.clone(), reason),
+        _ => StepResult::Failed(reason),
+    }
+}
+
+/// Offers the result of a step until the store takes it. Otherwise the step would be due again at once.
+pub(super) async fn record(agent: &Agent, report: Request) {
+    for failures in 1.. {
+        let Err(error) = access::record(agent, report.clone()).await else { return };
+        tracing::debug!("cannot record the result of a backup: {error}");
+        tokio::time::sleep(RECORD_RETRY.after(failures)).await;
     }
 }
 

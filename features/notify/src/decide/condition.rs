@@ -161,6 +161,7 @@ fn is_unhealthy(view: &View, object: &Ref) -> bool {
             let mut images = view.images.values().flat_map(|node| &node.images);
             images.any(|(pinned, image)| image.failure.is_some() && Ref::image(pinned) == *object)
         }
+        Kind::Cluster if data_backup::cluster::is_failing(view) => true,
         // The incident that collects what exceeds the limit.
         Kind::Cluster => objects(view).any(|object| is_unhealthy(view, &object)),
         Kind::Route => !route::problems(view, name).is_empty(),

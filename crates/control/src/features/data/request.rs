@@ -60,7 +60,8 @@ fn accept(view: &View, id: &InstanceId, cause: &CauseId, now: Time) -> Result<Re
         return Err(DataError::Running(id.clone()));
     }
     let message = format!("its next start takes the data on {} as it is", data.node);
-    let mut changes = vec![Change::Put(Record::Data(id.clone(), Data { state: DataState::Accepted, ..data }))];
+    let accepted = Data { state: DataState::Accepted, awaits_restore: false, ..data };
+    let mut changes = vec![Change::Put(Record::Data(id.clone(), accepted))];
     if let Some(waiting) = assignment.filter(|assignment| assignment.not_before > now) {
         let due = Assignment { not_before: Time::default(), ..Assignment::clone(waiting) };
         changes.push(Change::Put(Record::Assignment(id.clone(), Box::new(due))));

@@ -1,4 +1,4 @@
-//! Records the result of a step in a slot's catalog.
+//! Records the result of a step in a catalog.
 
 use super::{retention, slot};
 use regrow_model::backup::{
@@ -68,6 +68,16 @@ pub struct TemporarySnapshot {
     pub id: String,
 }
 
+/// The end of one step, for the catalog of a slot or of the cluster.
+pub(super) struct CatalogUpdate<'a> {
+    pub(super) app: Option<Name>,
+    pub(super) step: BackupStep,
+    /// The step in a sentence, after `cannot`.
+    pub(super) action: &'static str,
+    pub(super) request: Option<Revision>,
+    pub(super) result: &'a StepResult,
+}
+
 impl TemporarySnapshot {
     pub(super) fn expire(&self, view: &View) -> Record {
         let mut catalog = view.data_backups.get(&self.instance).map(|known| (**known).clone()).unwrap_or_default();
@@ -86,20 +96,35 @@ impl TemporarySnapshot {
 impl StepReport {
     pub(super) fn record(&self, view: &View, cause: &CauseId, now: Time) -> Recorded {
         let mut catalog = view.data_backups.get(&self.instance).map(|known| (**known).clone()).unwrap_or_default();
-        if catalog.requested.get(&self.step) == self.request.as_ref() {
-            catalog.requested.remove(&self.step);
-        }
-        let problem = self.apply(view, &mut catalog, now);
-        let event = self.note_failure(&mut catalog, problem, now);
-        forget_unused_repositories(view, &mut catalog);
+        let update = CatalogUpdate {
+            app: self.app.clone(),
+            step: self.step,
+            action: action(self.step),
+            request: self.request,
+            result: &self.result,
+        };
+        let event = update.write(view, &mut catalog, now);
         let event = event.map(|(kind, message)| Draft::new(kind, Ref::instance(&self.instance), message, cause));
         let changes = vec![Change::Put(Record::DataBackup(self.instance.clone(), catalog))];
         Recorded { changes, events: event.into_iter().collect() }
     }
+}
+
+impl CatalogUpdate<'_> {
+    /// Returns the event, if it is news.
+    pub(super) fn write(&self, view: &View, catalog: &mut BackupCatalog, now: Time) -> Option<(EventKind, String)> {
+        if catalog.requested.get(&self.step) == self.request.as_ref() {
+            catalog.requested.remove(&self.step);
+        }
+        let problem = self.apply(view, catalog, now);
+        let event = self.note_failure(catalog, problem, now);
+        forget_unused_repositories(view, catalog);
+        event
+    }
 
     /// Returns the problem, if there is one.
     fn apply(&self, view: &View, catalog: &mut BackupCatalog, now: Time) -> Option<&String> {
-        match &self.result {
+        match self.result {
             StepResult::Taken { repository, backup, problem } => {
                 self.add(catalog, repository, backup);
                 self.expire(view, catalog);
@@ -167,11 +192,11 @@ impl StepReport {
         let before = catalog.failures.remove(&self.step);
         let Some(reason) = problem.map(|reason| truncated_output(reason)) else {
             let failures = counted(before?.count as usize, "failure");
-            return Some((EventKind::BackupRecovered, format!("can {} again, after {failures}", action(self.step))));
+            return Some((EventKind::BackupRecovered, format!("can {} again, after {failures}", self.action)));
         };
         let count = before.as_ref().map_or(1, |before| before.count.saturating_add(1));
         let is_news = before.is_none_or(|before| summary(&before.reason) != summary(&reason));
-        let message = format!("cannot {}: {reason}", action(self.step));
+        let message = format!("cannot {}: {reason}", self.action);
         catalog.failures.insert(self.step, StepFailure { at: now, count, reason });
         is_news.then_some((EventKind::BackupFailed, message))
     }

@@ -30,6 +30,10 @@ pub enum BackupError {
         "no node can take {0}: it needs a ready one within its `placement`, and a control node for a dump or an off-site backup"
     )]
     NoNode(InstanceId),
+    #[error("the data of {0} is not restored yet: run `regrow backup restore --lost` for its app")]
+    AwaitsRestore(InstanceId),
+    #[error("{0}")]
+    NoReleaseFiles(String),
     #[error("{copy} is no deployed copy of {original}: deploy one first, with `regrow deploy --as NAME`")]
     NoCopy { copy: Name, original: Name },
     #[error("the cluster is paused")]

@@ -2,6 +2,7 @@
 //!
 //! **Flow.** The leader asks [`schedule`] for the steps that are due, has nodes carry them out, and records each result in
 //! the slot's catalog with a [`Request`]. A [`restore`] is planned from the catalogs, and goes through its phases in the same way.
+//! The [`cluster`] itself has backups too, and [`recovery`] prepares one of them for new machines.
 //!
 //! **Guarantees.** All decisions follow from the records, so a new leader continues where the last one stopped. A backup
 //! leaves the catalog before it is deleted. A restore stops nothing until all its files are on their nodes.
@@ -9,8 +10,12 @@
 //! **Caveats.** A snapshot whose result was never recorded is neither listed nor deleted. Design: `docs/design/0078-backups.md`.
 
 mod catalog;
+pub mod cluster;
+#[cfg(test)]
+mod cluster_tests;
 mod error;
 pub mod method;
+pub mod recovery;
 mod repository;
 mod request;
 pub mod restore;
@@ -28,6 +33,6 @@ pub use repository::may_use_repository;
 pub use request::Request;
 pub(crate) use restore::hold_reason;
 pub use slot::{DataSlot, DataSource, Selection, settings};
-pub use status::{BackupListing, DataBackupStatus, is_failing, listing};
-pub(crate) use status::{explained, restore_hint, statuses};
+pub use status::{BackupListing, BackupState, DataBackupStatus, is_failing, listing};
+pub(crate) use status::{cluster_state, explained, restore_hint, statuses};
 pub use stop::StopProgress;

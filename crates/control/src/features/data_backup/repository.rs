@@ -2,7 +2,7 @@
 
 use super::slot::{DataSlot, responds};
 use crate::features::{condition, data};
-use regrow_model::backup::{BackupPlace, Repository, RepositoryAddress};
+use regrow_model::backup::{BackupCatalog, BackupPlace, Repository, RepositoryAddress};
 use regrow_model::spec::Backups;
 use regrow_model::{Digest, InstanceId, Name, View};
 
@@ -13,12 +13,22 @@ pub(super) fn next(view: &View, slot: &DataSlot, settings: &Backups) -> Reposito
         Some(target) if !view.is_worker(&slot.node) => BackupPlace::Offsite(target.clone()),
         Some(_) | None => BackupPlace::Node(best_node(view, slot)),
     };
-    let mut repositories = slot.catalog(view).into_iter().flat_map(|catalog| &catalog.repositories);
+    next_at(place, slot.catalog(view), &slot.id.to_string(), slot.app.as_ref())
+}
+
+/// The catalog's last repository at a place, or a new one there. `first_name`: the name of the first one.
+pub(super) fn next_at(
+    place: BackupPlace,
+    catalog: Option<&BackupCatalog>,
+    first_name: &str,
+    app: Option<&Name>,
+) -> RepositoryAddress {
+    let mut repositories = catalog.into_iter().flat_map(|catalog| &catalog.repositories);
     let last = repositories.rfind(|repository| repository.address.place == place);
     let name = match last {
-        None => slot.id.to_string(),
-        Some(last) if !last.is_damaged && last.app == slot.app => last.address.name.clone(),
-        Some(last) => format!("{}.{}", slot.id, number(last).saturating_add(1)),
+        None => first_name.to_owned(),
+        Some(last) if !last.is_damaged && last.app.as_ref() == app => last.address.name.clone(),
+        Some(last) => format!("{first_name}.{}", number(last).saturating_add(1)),
     };
     RepositoryAddress { place, name }
 }

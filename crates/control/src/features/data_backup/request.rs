@@ -1,6 +1,7 @@
 //! The changes of the records of backups and restores.
 
-use super::catalog::{StepReport, TemporarySnapshot};
+use super::catalog::{StepReport, StepResult, TemporarySnapshot};
+use super::cluster::{self, ClusterStep};
 use super::error::BackupError;
 use super::restore::{self, MoveRequest, RestoreProgress, RestoreRequest};
 use super::slot::Selection;
@@ -28,6 +29,8 @@ pub enum Request {
     Expire(TemporarySnapshot),
     /// A step has ended.
     Report(StepReport),
+    /// A step for the backups of the cluster itself has ended.
+    ReportOfCluster(ClusterStep, StepResult),
     /// A user starts a restore.
     Restore(RestoreRequest),
     /// A user starts a move.
@@ -53,6 +56,7 @@ impl Request {
             Request::Resume(slot) => Ok(stop::resume(view, slot)),
             Request::Expire(snapshot) => Ok(put_all([snapshot.expire(view)])),
             Request::Report(report) => Ok(report.record(view, cause, now)),
+            Request::ReportOfCluster(step, result) => Ok(step.record(result, view, cause, now)),
             Request::Restore(request) => restore::start(view, request, cause, now),
             Request::Move(request) => restore::start_move(view, request, cause, now),
             Request::Advance(name, started_by, progress) => Ok(restore::advance(view, name, started_by, progress, now)),
@@ -61,6 +65,21 @@ impl Request {
 }
 
 fn run(view: &View, step: BackupStep, selection: &Selection) -> Result<Recorded, BackupError> {
+    let is_for_all = *selection == Selection::default();
+    // `regrow cluster restore` finds a backup of data only through a later backup of the cluster.
+    let of_cluster = cluster::request(view, step).filter(|_| is_for_all || step == BackupStep::Take);
+    let of_slots = match request_for_slots(view, step, selection) {
+        Err(BackupError::NoData | BackupError::NotDeployed | BackupError::NoBackup)
+            if is_for_all && of_cluster.is_some() =>
+        {
+            Vec::new()
+        }
+        result => result?,
+    };
+    Ok(put_all(of_slots.into_iter().chain(of_cluster)))
+}
+
+fn request_for_slots(view: &View, step: BackupStep, selection: &Selection) -> Result<Vec<Record>, BackupError> {
     let mut slots = selection.slots(view);
     if slots.is_empty() {
         return Err(selection.without_slots(view));
@@ -76,7 +95,10 @@ fn run(view: &View, step: BackupStep, selection: &Selection) -> Result<Recorded,
     if let Some(slot) = slots.iter().find(|slot| restore::is_involved(view, &slot.id)) {
         return Err(BackupError::Restoring(slot.id.clone()));
     }
-    Ok(put_all(slots.into_iter().map(|slot| {
+    if let Some(slot) = slots.iter().find(|slot| restore::is_awaited(view, &slot.id)) {
+        return Err(BackupError::AwaitsRestore(slot.id.clone()));
+    }
+    Ok(Vec::from_iter(slots.into_iter().map(|slot| {
         let mut catalog: BackupCatalog = slot.catalog(view).cloned().unwrap_or_default();
         catalog.requested.insert(step, view.revision);
         Record::DataBackup(slot.id, catalog)

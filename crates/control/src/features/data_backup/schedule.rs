@@ -13,7 +13,7 @@ use std::time::Duration;
 const FIRST_DELAY: Duration = Duration::from_secs(600);
 /// A backup is late when two are missing, and so much more time has passed.
 const LATE_MARGIN: Duration = Duration::from_secs(600);
-const PRUNE_INTERVAL_MAX: Duration = Duration::from_secs(86_400);
+pub(super) const PRUNE_INTERVAL_MAX: Duration = Duration::from_secs(86_400);
 const RETRY: Backoff = Backoff::secs(60, 3_600);
 
 /// The work of all slots.
@@ -70,7 +70,8 @@ pub fn plan(view: &View, now: Time) -> Schedule {
     let settings = slot::settings(view);
     let no_backups = BackupCatalog::default();
     let mut schedule = Schedule::default();
-    for slot in slot::all(view).iter().filter(|slot| !restore::is_involved(view, &slot.id)) {
+    let is_restoring = |slot: &DataSlot| restore::is_involved(view, &slot.id) || restore::is_awaited(view, &slot.id);
+    for slot in slot::all(view).iter().filter(|slot| !is_restoring(slot)) {
         let catalog = slot.catalog(view).unwrap_or(&no_backups);
         let planner = SlotPlanner { view, settings: &settings, slot, catalog, backups: slot.backups(view) };
         schedule.overdue.extend(planner.overdue(now).map(|reason| (slot.clone(), reason)));
@@ -83,6 +84,32 @@ pub fn plan(view: &View, now: Time) -> Schedule {
     }
     schedule.due.sort_by_key(|step| step.at);
     schedule
+}
+
+/// When a step that has failed is repeated.
+pub(super) fn retry_at(
+    view: &View,
+    catalog: &BackupCatalog,
+    newest: Option<&DataBackup>,
+    step: BackupStep,
+) -> Option<Time> {
+    let failure = catalog.failures.get(&step)?;
+    if step == BackupStep::Verify && newest.is_some_and(|newest| newest.verification.is_some()) {
+        // The same backup would have the same result.
+        return None;
+    }
+    // Other settings may be what was missing.
+    let applied_at = view.cluster.as_ref().map(|cluster| cluster.at).filter(|at| *at > failure.at);
+    let pause = RETRY.after(failure.count).min(slot::settings(view).every.0);
+    Some(applied_at.unwrap_or(failure.at.after(pause)))
+}
+
+/// When the next test restore in a repository is due. `None`: it is damaged or empty.
+pub(super) fn verification_due(repository: &Repository, settings: &Backups) -> Option<Time> {
+    let newest = repository.backups.last().filter(|_| !repository.is_damaged)?;
+    let verifications = repository.backups.iter().filter_map(|backup| backup.verification);
+    let last = verifications.map(|verification| verification.at).max();
+    Some(last.map_or(newest.at, |last| last.after(settings.verify_every.0)))
 }
 
 impl DueStep {
@@ -129,12 +156,7 @@ impl SlotPlanner<'_> {
 
     fn verify(&self) -> Option<DueStep> {
         let (repository, newest) = self.backups.last()?;
-        let verifications = repository.backups.iter().filter_map(|backup| backup.verification);
-        let regular = match verifications.map(|verification| verification.at).max() {
-            _ if repository.is_damaged || !self.is_maintained(repository) => None,
-            Some(last) => Some(last.after(self.settings.verify_every.0)),
-            None => Some(newest.at),
-        };
+        let regular = verification_due(repository, self.settings).filter(|_| self.is_maintained(repository));
         self.step(repository.address.clone(), Work::Verify(DataBackup::clone(newest)), regular)
     }
 
@@ -161,19 +183,8 @@ impl SlotPlanner<'_> {
         }
         let is_scheduled = self.slot.is_backed_up || kind == BackupStep::Prune;
         let regular = regular.filter(|_| is_scheduled && responds(self.view, step.node()))?;
-        Some(DueStep { at: self.retry_at(kind).unwrap_or(regular), ..step })
-    }
-
-    fn retry_at(&self, step: BackupStep) -> Option<Time> {
-        let failure = self.catalog.failures.get(&step)?;
-        let newest = self.backups.last().map(|(_, newest)| newest);
-        if step == BackupStep::Verify && newest.is_some_and(|newest| newest.verification.is_some()) {
-            // The same backup would have the same result.
-            return None;
-        }
-        // Other settings may be what was missing.
-        let applied_at = self.view.cluster.as_ref().map(|cluster| cluster.at).filter(|at| *at > failure.at);
-        Some(applied_at.unwrap_or(failure.at.after(RETRY.after(failure.count).min(self.settings.every.0))))
+        let newest = self.backups.last().map(|(_, newest)| *newest);
+        Some(DueStep { at: retry_at(self.view, self.catalog, newest, kind).unwrap_or(regular), ..step })
     }
 
     fn is_lost(&self, repository: &Repository) -> bool {

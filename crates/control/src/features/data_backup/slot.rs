@@ -45,7 +45,7 @@ pub struct DataSource {
 }
 
 /// The slots that a command is for. The default selects all.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Selection {
     /// Only those of the app whose records have this name.

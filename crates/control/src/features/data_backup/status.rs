@@ -1,20 +1,30 @@
 //! The state of the backups, for `status`, `explain`, `backup ls`, metrics and incidents.
 
 use super::slot::{self, DataSlot, Selection};
-use super::{catalog, restore};
+use super::{catalog, cluster, restore};
 use crate::features::{data, span};
 use regrow_model::app::App;
-use regrow_model::backup::{BackupPlace, BackupStep, DataBackup, Integrity, ListedBackup, Restore};
+use regrow_model::backup::{BackupCatalog, BackupPlace, BackupStep, DataBackup, Integrity, ListedBackup, Restore};
 use regrow_model::{InstanceId, Name, Revision, Time, View};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+
+const KEY_UNSEEN: &str = "unreadable if this cluster is lost: run `regrow backup key`, and keep the key elsewhere";
 
 /// The backups of one slot at a glance.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DataBackupStatus {
     /// The slot.
     pub instance: InstanceId,
+    /// Its backups.
+    #[serde(flatten)]
+    pub state: BackupState,
+}
+
+/// The backups of a slot or of the cluster at a glance.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct BackupState {
     /// Whether it gets regular backups.
     pub is_scheduled: bool,
     /// When its newest backup began.
@@ -44,9 +54,13 @@ pub struct BackupListing {
     pub backups: Vec<ListedBackup>,
     /// Their last restores, by name.
     pub restores: BTreeMap<Name, Restore>,
+    /// The backups of the store, the keys and the releases. `None`: there is no target for them.
+    pub cluster: Option<BackupState>,
+    /// The apps, and the groups without an app, that still need their data after `regrow cluster restore`.
+    pub awaiting_restore: Vec<Selection>,
 }
 
-impl DataBackupStatus {
+impl BackupState {
     /// As `12m ago, on n2; verified: 3h ago`.
     pub fn summary(&self, now: Time) -> String {
         let ago = |at: Time| format!("{} ago", span(Duration::from_secs(now.since(at).as_secs())));
@@ -58,26 +72,46 @@ impl DataBackupStatus {
         format!("{}, on {place}; last verified: {verified}", ago(newest))
     }
 
-    fn of(view: &View, slot: &DataSlot) -> DataBackupStatus {
-        let backups = slot.backups(view);
+    /// Without notes. `action`: names a step in a sentence.
+    fn of(catalog: &BackupCatalog, app: Option<&Name>, action: fn(BackupStep) -> &'static str) -> BackupState {
+        let backups = catalog.of_app(app);
         let newest = backups.last();
         let verified = backups.iter().rfind(|(_, backup)| backup.integrity() == Some(Integrity::Intact));
-        let failures = slot.catalog(view).into_iter().flat_map(|catalog| &catalog.failures);
-        let problems =
-            failures.map(|(step, failure)| (*step, format!("cannot {}: {}", catalog::action(*step), failure.reason)));
-        DataBackupStatus {
-            instance: slot.id.clone(),
-            is_scheduled: slot.is_backed_up,
+        let problems = catalog
+            .failures
+            .iter()
+            .map(|(step, failure)| (*step, format!("cannot {}: {}", action(*step), failure.reason)));
+        BackupState {
+            is_scheduled: true,
             newest: newest.map(|(_, backup)| backup.at),
             verified: verified.map(|(_, backup)| backup.at),
             place: newest.map(|(repository, _)| repository.address.place.clone()),
-            notes: newest
-                .map(|(repository, backup)| notes(view, &repository.address.place, backup))
-                .unwrap_or_default(),
+            notes: Vec::new(),
             problems: problems.collect(),
-            requested: slot.catalog(view).into_iter().flat_map(|catalog| catalog.requested.keys().copied()).collect(),
+            requested: catalog.requested.keys().copied().collect(),
         }
     }
+}
+
+impl DataBackupStatus {
+    fn of(view: &View, slot: &DataSlot) -> DataBackupStatus {
+        let no_backups = BackupCatalog::default();
+        let mut state = BackupState::of(slot.catalog(view).unwrap_or(&no_backups), slot.app.as_ref(), catalog::action);
+        state.is_scheduled = slot.is_backed_up;
+        if let Some((repository, newest)) = slot.backups(view).last() {
+            state.notes = notes(view, &repository.address.place, newest);
+        }
+        DataBackupStatus { instance: slot.id.clone(), state }
+    }
+}
+
+/// The backups of the store, the keys and the releases. `None`: there is no target for them.
+pub(crate) fn cluster_state(view: &View) -> Option<BackupState> {
+    slot::settings(view).to?;
+    let no_backups = BackupCatalog::default();
+    let catalog = view.cluster_backups.as_ref().map_or(&no_backups, |known| &known.catalog);
+    let notes = Vec::from_iter(is_key_unseen(view).then(|| KEY_UNSEEN.to_owned()));
+    Some(BackupState { notes, ..BackupState::of(catalog, None, cluster::action) })
 }
 
 /// The backups of some slots.
@@ -94,12 +128,15 @@ pub fn listing(view: &View, selection: &Selection, now: Time) -> BackupListing {
     let is_selected =
         |restore: &Restore| restore.instances.keys().any(|id| selection.contains(id, restore.app.as_ref()));
     let restores = view.restores.iter().filter(|(_, restore)| is_selected(restore));
+    let slots = selection.slots(view);
     BackupListing {
         revision: view.revision,
         at: now,
-        instances: selection.slots(view).iter().map(|slot| DataBackupStatus::of(view, slot)).collect(),
+        instances: slots.iter().map(|slot| DataBackupStatus::of(view, slot)).collect(),
         backups,
         restores: restores.map(|(name, restore)| (name.clone(), Restore::clone(restore))).collect(),
+        cluster: cluster_state(view),
+        awaiting_restore: awaiting_restore(view, &slots),
     }
 }
 
@@ -120,8 +157,8 @@ pub(crate) fn statuses(view: &View) -> Vec<DataBackupStatus> {
 /// The lines about a group's backups.
 pub(crate) fn explained(view: &View, group: &Name, now: Time) -> Vec<String> {
     let mut lines = Vec::new();
-    for status in statuses(view).into_iter().filter(|status| status.instance.group == *group) {
-        let id = &status.instance;
+    let of_group = statuses(view).into_iter().filter(|status| status.instance.group == *group);
+    for DataBackupStatus { instance: id, state: status } in of_group {
         lines.push(format!("backup of {id}: {}", status.summary(now)));
         lines.extend(status.problems.values().map(|problem| format!("{id} {problem}")));
         lines.extend(status.notes.iter().map(|note| format!("backup of {id}: {note}")));
@@ -146,10 +183,8 @@ pub(super) fn hint_for(view: &View, slot: &DataSlot) -> Option<String> {
         Some(app) => format!("--app {}", app.shown_name()),
         None => format!("--group {}", slot.id.group),
     };
-    Some(format!(
-        "`regrow backup restore {selection} --lost` starts it elsewhere, on its backup of {}",
-        backup.at.utc()
-    ))
+    let place = if slot::is_gone(view, &slot.node) { " elsewhere," } else { "" };
+    Some(format!("`regrow backup restore {selection} --lost` starts it{place} on its backup of {}", backup.at.utc()))
 }
 
 fn notes(view: &View, place: &BackupPlace, newest: &DataBackup) -> Vec<String> {
@@ -163,9 +198,7 @@ fn notes(view: &View, place: &BackupPlace, newest: &DataBackup) -> Vec<String> {
             Some("on the same node as the data, so it protects only against mistakes: set `backups.to`")
         }
         BackupPlace::Node(_) => Some("not off-site: set `backups.to`"),
-        BackupPlace::Offsite(_) if view.recovery_key.as_ref().is_some_and(|key| !key.was_shown) => {
-            Some("unreadable if this cluster is lost: run `regrow backup key`, and keep the key elsewhere")
-        }
+        BackupPlace::Offsite(_) if is_key_unseen(view) => Some(KEY_UNSEEN),
         BackupPlace::Offsite(_) => None,
     };
     let mut notes = Vec::from_iter(of_place.map(str::to_owned));
@@ -176,4 +209,17 @@ fn notes(view: &View, place: &BackupPlace, newest: &DataBackup) -> Vec<String> {
         notes.push("files changed while they were copied, so they may not fit together".to_owned());
     }
     notes
+}
+
+fn is_key_unseen(view: &View) -> bool {
+    view.recovery_key.as_ref().is_some_and(|key| !key.was_shown)
+}
+
+fn awaiting_restore(view: &View, slots: &[DataSlot]) -> Vec<Selection> {
+    let waiting = slots.iter().filter(|slot| restore::is_awaited(view, &slot.id));
+    let owners = waiting.map(|slot| match &slot.app {
+        Some(app) => Selection { app: Some(app.clone()), group: None },
+        None => Selection { app: None, group: Some(slot.id.group.clone()) },
+    });
+    Vec::from_iter(BTreeSet::from_iter(owners))
 }

@@ -18,30 +18,30 @@ use regrow_model::observed::{self, Phase};
 use regrow_model::{Action, Name, Standing, Time};
 use std::time::Duration;
 
-const MINUTE: Duration = Duration::from_secs(60);
-const HOUR: Duration = Duration::from_secs(3_600);
-const DB: &str = "db: {command: [v1], data: [tables]}";
+pub(super) const MINUTE: Duration = Duration::from_secs(60);
+pub(super) const HOUR: Duration = Duration::from_secs(3_600);
+pub(super) const DB: &str = "db: {command: [v1], data: [tables]}";
 const RENAMED: &str = "store: {command: [v1], data: [tables]}";
 
-fn command(world: &mut World, command: Command) -> Result<(), OrderError> {
+pub(super) fn command(world: &mut World, command: Command) -> Result<(), OrderError> {
     let cause = world.cause();
     let (_, recorded) = command.work_out(&world.view, &cause, world.now)?;
     world.commit(recorded);
     Ok(())
 }
 
-fn request(world: &mut World, request: Request) -> Result<(), OrderError> {
+pub(super) fn request(world: &mut World, request: Request) -> Result<(), OrderError> {
     command(world, Command::Backup(Box::new(request)))
 }
 
-fn apply(world: &mut World, sections: &str, groups: &str) {
+pub(super) fn apply(world: &mut World, sections: &str, groups: &str) {
     let files = [("regrow.yaml".to_owned(), format!("cluster: shop\n{sections}\ngroups: {{{groups}}}"))];
     let resolved = apply::resolve("/srv", &files, &Default::default()).expect("a valid spec");
     command(world, Command::Apply(Box::new(resolved))).expect("it is applied");
     world.pass(MINUTE);
 }
 
-fn running(nodes: usize, sections: &str, groups: &str) -> World {
+pub(super) fn running(nodes: usize, sections: &str, groups: &str) -> World {
     let mut world = World::new();
     world.nodes(nodes);
     for (node, record) in world.view.nodes.clone() {
@@ -52,7 +52,7 @@ fn running(nodes: usize, sections: &str, groups: &str) -> World {
     world
 }
 
-fn home(world: &World, slot: &str) -> Name {
+pub(super) fn home(world: &World, slot: &str) -> Name {
     world.view.data[&id(slot)].node.clone()
 }
 
@@ -61,7 +61,7 @@ fn due(world: &World) -> Vec<DueStep> {
 }
 
 /// Does all that is due. Each location has so many files, and each test restore has this result.
-fn work(world: &mut World, files: u64, integrity: Integrity) {
+pub(super) fn work(world: &mut World, files: u64, integrity: Integrity) {
     while let Some(due) = due(world).pop() {
         let result = match &due.work {
             Work::Take { .. } => StepResult::Taken {
@@ -118,11 +118,11 @@ fn backups(world: &World) -> Vec<ListedBackup> {
     listing(&world.view, &Selection::default(), world.now).backups
 }
 
-fn of_group(group: &str) -> RestoreRequest {
+pub(super) fn of_group(group: &str) -> RestoreRequest {
     RestoreRequest { selection: Selection { app: None, group: Some(name(group)) }, ..RestoreRequest::default() }
 }
 
-fn advance(world: &mut World, progress: RestoreProgress) {
+pub(super) fn advance(world: &mut World, progress: RestoreProgress) {
     let (name, restore) = world.view.restores.first_key_value().expect("a restore");
     request(world, Request::Advance(name.clone(), restore.cause.clone(), progress)).expect("it is recorded");
 }
@@ -131,7 +131,7 @@ fn next(world: &World) -> Option<RestoreWork> {
     next_work(&world.view, world.view.restores.values().next().expect("a restore"))
 }
 
-fn runs(world: &World, slot: &str) -> bool {
+pub(super) fn runs(world: &World, slot: &str) -> bool {
     world.view.instances.get(&id(slot)).is_some_and(|instance| instance.phase != Phase::Exited)
 }
 

@@ -29,7 +29,7 @@ pub(super) fn choose_markers(view: &View, restore: &mut Restore) {
 /// It confirms nothing else. So the next start still refuses an empty mount point, an old copy, and data that has stayed behind.
 pub(super) fn adopt(view: &View, restore: &Restore, id: &InstanceId, node: &Name, now: Time) -> Option<Change> {
     let before = data::of(view, id)?;
-    let mut data = Data::clone(before);
+    let mut data = Data { awaits_restore: false, ..Data::clone(before) };
     let has_moved = before.node != *node;
     if has_moved {
         data = Data { datasets: data.datasets, ..Data::on(node, &restore.cause, now) };

@@ -5,10 +5,10 @@ use super::super::slot::{DataSlot, Selection, contains, is_gone, responds, users
 use super::choice::{BackupChoice, FoundBackup, candidates, check_reachable};
 use super::copy::Original;
 use super::{pins, target};
-use crate::features::data;
 use crate::features::data::listing::DataUse;
+use crate::features::{data, release_files};
 use regrow_model::backup::{BackupContent, BackupPlace, DataBackup, Integrity, RestorePart, short_id};
-use regrow_model::{Digest, InstanceId, Name, View};
+use regrow_model::{Digest, InstanceId, Kind, Name, Ref, View};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,7 +22,7 @@ pub struct RestoreRequest {
     pub backup: BackupChoice,
     /// The backups are those of this app, and the selected app is a copy of it.
     pub from: Option<Name>,
-    /// Only the data of lost nodes is restored.
+    /// Only the data of lost nodes is restored, and the data that `regrow cluster restore` has not restored yet.
     pub lost: bool,
     /// The node for the data of lost nodes. Default: the one with the fewest instances.
     pub node: Option<Name>,
@@ -61,7 +61,7 @@ pub fn plan(view: &View, request: &RestoreRequest) -> Result<RestorePlan, Backup
     if slots.is_empty() {
         return Err(request.selection.without_slots(view));
     }
-    slots.retain(|slot| !request.lost || is_gone(view, &slot.node));
+    slots.retain(|slot| !request.lost || is_gone(view, &slot.node) || super::is_awaited(view, &slot.id));
     if slots.is_empty() {
         return Err(BackupError::NothingLost);
     }
@@ -150,6 +150,11 @@ fn add_part(
     } else {
         slot.node.clone()
     };
+    if backup.has_dumps() && super::is_awaited(view, &slot.id) {
+        // The image that loads the dump can be a part of the release.
+        let missing = release_files::awaited(view, &Ref::new(Kind::Group, &slot.id.group), &node);
+        missing.map_or(Ok(()), |why| Err(BackupError::NoReleaseFiles(why)))?;
+    }
     plan.instances.extend(users.into_iter().map(|id| (id, node.clone())));
     plan.parts.push(RestorePart {
         instance: slot.id.clone(),

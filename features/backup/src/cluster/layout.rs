@@ -1,0 +1,30 @@
+//! The files in a backup of the cluster. Later releases must read them.
+
+use regrow_control::features::data_backup::recovery::ClusterSummary;
+use serde::{Deserialize, Serialize};
+
+/// The folder with all but the releases.
+pub(super) const CLUSTER: &str = "cluster";
+pub(super) const MANIFEST: &str = "cluster/manifest.json";
+/// The snapshot of the store.
+pub const STORE: &str = "cluster/store.db";
+/// The master keys.
+pub const MASTER_KEY: &str = "cluster/master.key";
+/// The folder of the certificate authority.
+pub const KEYS: &str = "cluster/keys";
+/// The files of the releases. A node's data folder has them under the same name.
+pub const UPLOADS: &str = "uploads";
+
+/// The description of a backup. It has no secret.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Manifest {
+    /// The version of Regrow that has made it.
+    pub version: String,
+    /// The cluster's `ca.pem`; empty without keys.
+    pub authority: String,
+    /// Whether the backup has the key of that authority.
+    pub has_authority_key: bool,
+    /// The nodes and the data.
+    pub cluster: ClusterSummary,
+}

@@ -1,0 +1,16 @@
+//! The backup of the cluster itself. A control node `collect`s its files, and a new machine `read`s them.
+//!
+//! ```text
+//! cluster/manifest.json   see [`Manifest`]
+//! cluster/store.db        a snapshot, as from `regrow store snapshot`
+//! cluster/master.key      if the node reads it from a file
+//! cluster/keys/           the certificate authority, if the node has its key
+//! uploads/                the files of the apps' releases
+//! ```
+
+pub(crate) mod collect;
+mod layout;
+mod read;
+
+pub use layout::{KEYS, MASTER_KEY, Manifest, STORE, UPLOADS};
+pub use read::{BackupSource, FoundBackup};
