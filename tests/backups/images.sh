@@ -15,13 +15,17 @@ image_files() { # FOLDER PROGRAM…
 }
 
 # The image's user is root, and its server's is `db`.
-build_image() { # FOLDER NAME INSTRUCTIONS
+write_dockerfile() { # FOLDER INSTRUCTIONS
     chmod 755 "$1/start"
-    printf 'FROM scratch\nCOPY . /\nRUN ["chmod", "1777", "/tmp"]\nENTRYPOINT ["/start"]\n%s\n' "$3" >"$1/Dockerfile"
-    docker build -q --network none -t "$2" "$1"
+    printf 'FROM scratch\nCOPY . /\nRUN ["chmod", "1777", "/tmp"]\nENTRYPOINT ["/start"]\n%s\n' "$2" >"$1/Dockerfile"
 }
 
 postgres_image() { # NAME
+    postgres_folder
+    docker build -q --network none -t "$1" postgres
+}
+
+postgres_folder() { # The folder `postgres`, to build that image from
     local programs
     programs=$(dirname /usr/lib/postgresql/*/bin/postgres | tail -n 1)
     image_files postgres "$programs"/{postgres,initdb,pg_ctl,psql,pg_dump,pg_dumpall} "$programs"/../lib/{plpgsql,dict_snowball}.so
@@ -44,7 +48,7 @@ if [ ! -s "$PGDATA/PG_VERSION" ]; then
 fi
 exec "$@" -h '*'
 END
-    build_image postgres "$1" "ENV PATH=$programs:/bin PGDATA=/var/lib/postgresql/18/docker
+    write_dockerfile postgres "ENV PATH=$programs:/bin PGDATA=/var/lib/postgresql/18/docker
 STOPSIGNAL SIGINT
 CMD [\"postgres\"]"
 }
@@ -66,6 +70,7 @@ if [ ! -d /var/lib/mysql/mysql ]; then
 fi
 exec "$@"
 END
-    build_image mariadb "$1" 'ENV PATH=/usr/sbin:/usr/bin:/bin
+    write_dockerfile mariadb 'ENV PATH=/usr/sbin:/usr/bin:/bin
 CMD ["mariadbd"]'
+    docker build -q --network none -t "$1" mariadb
 }

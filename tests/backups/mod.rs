@@ -1,7 +1,7 @@
 //! Backups and restores of data, with the real restic. Each script says at its top what it shows.
 
 use crate::network::PRIVATE;
-use crate::support::needs::{DOCKER, SCRIPT};
+use crate::support::needs::{DOCKER, SCRIPT, SSHD};
 use crate::support::script::run;
 use regrow_testing::Need::{self, All, Installed, Program};
 use regrow_testing::{installed, needs};
@@ -21,6 +21,19 @@ mod long {
     fn one_command_brings_back_the_app_of_a_lost_node() {
         needs!(SHOP, Installed("restic-channel"));
         run("backups/lost_node.sh", 3, &[], &[("CHANNEL", installed("restic-channel").as_os_str())]);
+    }
+
+    #[test]
+    fn one_command_brings_back_a_lost_cluster() {
+        needs!(SHOP, SSHD, PRIVATE, DOCKER, Package("postgresql"), Installed("restic-channel"), Installed("seaweedfs"));
+        let channel = installed("restic-channel");
+        run("backups/lost_cluster.sh", 7, &["seaweedfs"], &[("CHANNEL", channel.as_os_str())]);
+    }
+
+    #[test]
+    fn a_restore_of_a_cluster_survives_kills_damage_and_mistakes() {
+        needs!(SHOP, SSHD, PRIVATE, "busybox", "etcd", "strip");
+        run("backups/cluster_failures.sh", 5, &["restic"], &[]);
     }
 
     #[test]

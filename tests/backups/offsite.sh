@@ -2,12 +2,10 @@
 # Backups to a real S3 server and to a real sshd on host 2. Wrong credentials and an outage are reported, and no secret shows.
 # shellcheck source=tests/backups/lib.sh disable=SC2016,SC2119
 . "$REPOSITORY/tests/backups/lib.sh"
+# shellcheck source=tests/backups/s3.sh
+. "$REPOSITORY/tests/backups/s3.sh"
 
-secret=s3-secret-4711
-mkdir s3
-jq -n --arg secret $secret '{identities: [{name: "regrow", actions: ["Admin", "Read", "Write", "List"],
-    credentials: [{accessKey: "regrow", secretKey: $secret}]}]}' >s3.json
-start 2 s3 weed server -ip 10.77.0.2 -dir s3 -volume.minFreeSpace 0 -master.volumeSizeLimitMB 64 -master.telemetry=false -s3 -s3.config s3.json
+start_s3 2
 own_disk 1
 own_node 1
 write_app shop

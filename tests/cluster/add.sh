@@ -32,7 +32,7 @@ stop TERM squatter
 inside 3 'echo "guest ALL=(ALL) NOPASSWD: ALL" >/etc/sudoers.d/guest'
 killed_at 'n3: joining' 3
 killed_at 'Replicating the store'
-has 'has 3 nodes, and survives the loss of any one.*has one copy.*master.key' "${add[@]}"
+has 'has 3 nodes, and survives the loss of any one.*has one copy.*prod/recovery.key' "${add[@]}"
 agents=$(cat m?/var/lib/regrow/agent.pid)
 has '(is a node already.*){3}' "${add[@]}"
 is "$agents" cat m?/var/lib/regrow/agent.pid

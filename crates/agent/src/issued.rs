@@ -79,6 +79,21 @@ pub async fn fetch(store: &dyn Store, folder: &Folder) -> Result<BTreeSet<String
     Ok(stored.into_iter().map(|(serial, _)| serial).collect())
 }
 
+/// Revokes the certificates of all nodes in a restored store, and forgets them. New machines can then take their names
+/// without an expulsion, which would also end the tokens that were made on them.
+pub async fn retire_nodes(store: &dyn Store, folder: &Folder) -> Result<(), String> {
+    let stored = read_all::<String>(store, PREFIX).await.map_err(|error| error.to_string())?;
+    let mut serials = Vec::new();
+    for (serial, text) in stored {
+        let info = keys::parse_certificates(&text).pop().and_then(|der| certificate_info(&der).ok());
+        let Some(info) = info.filter(CertificateInfo::is_of_node) else { continue };
+        serials.push(info.raw_serial);
+        let key = DeleteRangeRequest::key(format!("{PREFIX}{serial}"));
+        store.delete_range(key).await.map_err(|error| error.to_string())?;
+    }
+    keys::revocation::extend(folder, serials, 0).map_err(|failure| failure.message)
+}
+
 /// A file that cannot be read holds up no other.
 async fn publish(store: &dyn Store, file: &Path) -> Result<(), String> {
     let Some(der) = certificates(file).ok().and_then(|all| all.into_iter().next()) else { return Ok(()) };

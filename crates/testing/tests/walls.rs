@@ -17,8 +17,9 @@ const CORE: [&[&str]; 8] = [
 ];
 
 /// The features that a feature may depend on. A new edge is a design decision.
-const FEATURE_EDGES: [(&str, &[&str]); 7] = [
+const FEATURE_EDGES: [(&str, &[&str]); 8] = [
     ("app", &["compose", "logs"]),
+    ("cluster", &["backup"]),
     ("ec2", &["cluster", "jobs"]),
     ("git", &["app"]),
     ("jobs", &["hosts", "logs"]),

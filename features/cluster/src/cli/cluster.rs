@@ -1,10 +1,10 @@
-use super::add::Add;
+use super::add::{Add, Restore};
 use super::machines::interruptible;
 use clap::{Args, Subcommand};
 use regrow_client::exit::Failure;
 use regrow_client::target::Target;
 
-/// Create a cluster from bare machines, over ssh
+/// Create or restore a cluster on bare machines, over ssh
 ///
 /// Example:
 ///   regrow cluster create root@10.0.0.1 root@10.0.0.2 root@10.0.0.3
@@ -20,7 +20,7 @@ enum Verb {
     /// Create a cluster from bare machines, over ssh
     ///
     /// It does what `regrow node add` does for a new cluster, and turns on the private network.
-    /// The cluster's apps get edition 2.
+    /// The cluster's apps get edition 2, and its recovery key is saved on this machine.
     /// After an interruption or a failure, run the same command again.
     ///
     /// Examples:
@@ -28,12 +28,15 @@ enum Verb {
     ///   regrow cluster create --cluster staging root@10.1.0.1
     #[command(verbatim_doc_comment)]
     Create(Add),
+    Restore(Restore),
 }
 
 impl Cluster {
     /// Runs the command.
     pub async fn run(self, target: &Target) -> Result<(), Failure> {
-        let Verb::Create(add) = self.verb;
-        interruptible(add.founding().run(target)).await
+        match self.verb {
+            Verb::Create(add) => interruptible(add.founding().run(target)).await,
+            Verb::Restore(restore) => interruptible(restore.run(target)).await,
+        }
     }
 }

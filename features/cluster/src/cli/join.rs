@@ -70,7 +70,7 @@ pub struct Join {
 }
 
 #[derive(Args)]
-struct NodeFlags {
+pub(super) struct NodeFlags {
     /// Name of this node. Default: the one in the settings, else the host's name
     #[arg(long, value_name = "NAME")]
     node: Option<String>,
@@ -97,10 +97,7 @@ impl Init {
             return finish(&machine, false).await;
         }
         let settings = self.node.settings(&machine, None)?;
-        let (subject, names) =
-            (settings.node.to_string(), keys::names(settings.node.as_str(), &[settings.address.to_string()])?);
-        let wanted =
-            CertificateRequest { subject, purpose: keys::Purpose::Node, names, lifetime: CERTIFICATE_LIFETIME };
+        let wanted = first_certificate(&settings)?;
         match existing {
             // A node of a running cluster that has lost its certificate must not become a second cluster.
             Some(folder) if machine.data.join("store.json").exists() || machine.flags.has_upstream() => {
@@ -122,7 +119,7 @@ impl Init {
                 machine.staging.create()?;
                 keys::found(&machine.staging, &wanted)?;
                 let master_key = machine.master_keys().read().is_err().then(Key::generate);
-                machine.commit(&settings, master_key.as_slice()).await?;
+                machine.commit(&settings, master_key.as_slice(), &[]).await?;
             }
         }
         finish(&machine, true).await?;
@@ -160,7 +157,7 @@ impl Join {
             false => Upstream::Control(admission.control.join(",")),
         };
         let settings = NodeSettings { upstream, shares_keys: admission.shares_keys, ..settings };
-        machine.commit(&settings, &master_keys).await?;
+        machine.commit(&settings, &master_keys, &[]).await?;
         finish(&machine, true).await
     }
 
@@ -232,7 +229,7 @@ impl Join {
 }
 
 impl NodeFlags {
-    fn open(&self, target: &Target) -> Result<LocalMachine, Failure> {
+    pub(super) fn open(&self, target: &Target) -> Result<LocalMachine, Failure> {
         let data = target.data.clone().unwrap_or_else(|| SYSTEM_DATA.into());
         if !self.no_service && (data != Path::new(SYSTEM_DATA) || !rustix::process::geteuid().is_root()) {
             return Err(Failure::usage(format!(
@@ -243,7 +240,7 @@ impl NodeFlags {
     }
 
     /// Refuses a machine with a node's keys whose name or address is not that node's.
-    fn check_unchanged(&self, machine: &LocalMachine) -> Result<(), Failure> {
+    pub(super) fn check_unchanged(&self, machine: &LocalMachine) -> Result<(), Failure> {
         let node = Folder::of(&machine.data).certificate(NODE)?.1.subject;
         let is_moved =
             |ip: &IpAddr| UdpSocket::bind((*ip, 0)).is_err() || self.address.is_some_and(|given| given != *ip);
@@ -263,7 +260,11 @@ impl NodeFlags {
     }
 
     /// The settings of a first node. `towards`: another node.
-    fn settings(&self, machine: &LocalMachine, towards: Option<SocketAddr>) -> Result<NodeSettings, Failure> {
+    pub(super) fn settings(
+        &self,
+        machine: &LocalMachine,
+        towards: Option<SocketAddr>,
+    ) -> Result<NodeSettings, Failure> {
         let address = self.address.or(machine.flags.address).or_else(|| source_address(towards).ok());
         let address = address
             .ok_or_else(|| Failure::usage("this machine has no default route: give its address with --address IP"))?;
@@ -275,7 +276,13 @@ impl NodeFlags {
     }
 }
 
-async fn finish(machine: &LocalMachine, is_new: bool) -> Result<(), Failure> {
+pub(super) fn first_certificate(settings: &NodeSettings) -> Result<CertificateRequest, Failure> {
+    let subject = settings.node.to_string();
+    let names = keys::names(&subject, &[settings.address.to_string()])?;
+    Ok(CertificateRequest { subject, purpose: keys::Purpose::Node, names, lifetime: CERTIFICATE_LIFETIME })
+}
+
+pub(super) async fn finish(machine: &LocalMachine, is_new: bool) -> Result<(), Failure> {
     machine.start().await?;
     let (_, certificate) = Folder::of(&machine.data).certificate(NODE)?;
     say(format!("This machine is the node {} {}.", certificate.subject, if is_new { "now" } else { "already" }));

@@ -5,6 +5,7 @@ mod affected;
 mod cluster;
 mod confirm;
 mod context;
+mod from_backup;
 mod join;
 mod machines;
 mod over_ssh;
@@ -34,6 +35,10 @@ pub enum NodeCommand {
     Proxy(over_ssh::Proxy),
     #[command(hide = true)]
     Certify(over_ssh::Certify),
+    #[command(hide = true)]
+    FindBackup(from_backup::FindBackup),
+    #[command(hide = true)]
+    InitFromBackup(from_backup::InitFromBackup),
 }
 
 impl NodeCommand {
@@ -48,6 +53,8 @@ impl NodeCommand {
             NodeCommand::Join(verb) => verb.run(target).await,
             NodeCommand::Proxy(verb) => verb.run(target),
             NodeCommand::Certify(verb) => verb.run(target),
+            NodeCommand::FindBackup(verb) => verb.run(target).await,
+            NodeCommand::InitFromBackup(verb) => verb.run(target).await,
         }
     }
 }

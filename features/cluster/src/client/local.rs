@@ -72,7 +72,14 @@ impl LocalMachine {
     }
 
     /// Writes the settings and the master keys, and makes the collected keys the node's.
-    pub(crate) async fn commit(&self, settings: &NodeSettings, master_keys: &[Key]) -> Result<(), Failure> {
+    ///
+    /// `restored`: folders that move into the data folder before the keys.
+    pub(crate) async fn commit(
+        &self,
+        settings: &NodeSettings,
+        master_keys: &[Key],
+        restored: &[PathBuf],
+    ) -> Result<(), Failure> {
         if self.has_service {
             scripts::run_here(scripts::SERVICE, "stop").await?;
         }
@@ -90,11 +97,16 @@ impl LocalMachine {
             files.try_for_each(|file| if settings.shares_keys { old.remove(file) } else { Ok(()) })?;
         }
         let aside = Folder::at(self.data.join(format!("before-{}", keys::now())));
-        for (name, path) in SET_ASIDE.map(|name| (name, self.data.join(name))) {
+        let restored = Vec::from_iter(restored.iter().filter_map(|path| Some((path.file_name()?.to_str()?, path))));
+        for name in SET_ASIDE.into_iter().chain(restored.iter().map(|(name, _)| *name)) {
+            let path = self.data.join(name);
             if path.exists() && std::fs::remove_dir(&path).is_err() {
                 aside.create()?;
                 std::fs::rename(&path, aside.path(name)).map_err(cannot("move", &path))?;
             }
+        }
+        for (name, path) in restored {
+            std::fs::rename(path, self.data.join(name)).map_err(cannot("move", path))?;
         }
         let keys = Folder::of(&self.data);
         let moved = std::fs::rename(self.staging.as_path(), keys.as_path());
@@ -138,6 +150,6 @@ async fn has_content(store: Result<impl Store, regrow_store::Error>) -> Result<b
     Ok(applied > 0 || count("").await? > count(ROOT).await? + count("/members/").await?)
 }
 
-fn cannot(verb: &str, path: &Path) -> impl FnOnce(std::io::Error) -> Failure {
+pub(super) fn cannot(verb: &str, path: &Path) -> impl FnOnce(std::io::Error) -> Failure {
     move |error| Failure::failed(format!("cannot {verb} {}: {error}", path.display()))
 }

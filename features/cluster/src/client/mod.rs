@@ -5,4 +5,5 @@ pub(crate) mod handshake;
 pub(crate) mod local;
 pub(crate) mod package;
 pub(crate) mod remote;
+pub(crate) mod restored;
 pub(crate) mod scripts;

@@ -5,4 +5,5 @@ pub(crate) mod holders;
 pub(crate) mod machine;
 pub(crate) mod plan;
 pub(crate) mod settings;
+pub(crate) mod succession;
 pub(crate) mod token;

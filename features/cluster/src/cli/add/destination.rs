@@ -8,7 +8,7 @@ use crate::client::remote::RemoteMachine;
 use crate::decide::machine::Machine;
 use crate::wire::{AUTHORITY, PublicAuthority};
 use regrow_client::connection::Client;
-use regrow_client::context::{CLUSTER_INFO, ClusterInfo, Context, LOCAL};
+use regrow_client::context::{CLUSTER_INFO, ClusterInfo, Context, LOCAL, Routes};
 use regrow_client::credentials::data_folder;
 use regrow_client::exit::{Code, Failure, say};
 use regrow_client::keys::{self, CA, CLIENT, CLIENT_KEY, Folder, RevocationLists, parse_certificates, signing_request};
@@ -91,6 +91,30 @@ impl Destination {
         Ok(destination)
     }
 
+    /// A new cluster in the place of a lost one. `authority`: the `ca.pem` of that one.
+    pub(super) fn instead_of_lost(mut context: Context, authority: &str) -> Result<Destination, Failure> {
+        let own = parse_certificates(&context.folder.read_if_there(CA)?.unwrap_or_default());
+        let is_same = parse_certificates(authority).iter().any(|authority| own.contains(authority));
+        if !own.is_empty() && !is_same {
+            let why =
+                format!("the context {} is for another cluster than the backup; nothing was changed", context.name);
+            return Err(Failure::new(Code::Refused, format!("{why}\n  add `--cluster NAME`, with a new name")));
+        }
+        context.routes = Routes::default();
+        let context = Some(context);
+        Ok(Destination { context, authority: None, client: None, nodes: Vec::new(), control_nodes_wanted: MEMBERS })
+    }
+
+    /// Removes the lost nodes from a saved context.
+    pub(super) fn forget_lost_nodes(&self) -> Result<(), Failure> {
+        let saved = self.context.iter().find(|context| self.is_new() && context.folder.path(CA).exists());
+        saved.map_or(Ok(()), Context::save)
+    }
+
+    pub(super) fn context_folder(&self) -> Option<&Folder> {
+        self.context.as_ref().map(|context| &context.folder)
+    }
+
     pub(super) fn is_new(&self) -> bool {
         self.authority.is_none()
     }
@@ -113,8 +137,8 @@ impl Destination {
         match &self.context {
             Some(context) => {
                 context.announce();
-                let others =
-                    Vec::from_iter(Context::names().unwrap_or_default().iter().map(Name::to_string)).join(", ");
+                let others = Context::names().unwrap_or_default().into_iter().filter(|name| *name != context.name);
+                let others = Vec::from_iter(others.map(|name| name.to_string())).join(", ");
                 if self.is_new() && !others.is_empty() {
                     say(format!("This is a new cluster, beside yours: {others}."));
                 }
@@ -178,7 +202,7 @@ impl Destination {
     }
 }
 
-fn choose_context(target: &Target, name: Option<&Name>) -> Result<Option<Context>, Failure> {
+pub(super) fn choose_context(target: &Target, name: Option<&Name>) -> Result<Option<Context>, Failure> {
     let name = match name {
         Some(name) if name.as_str() == LOCAL => {
             return Err(Failure::usage("--cluster: `local` stands for the agent on this machine"));

@@ -1,10 +1,14 @@
 //! `regrow node add`: finds the cluster (`destination`), plans, sets up each machine (`setup`), and then makes the cluster
-//! safe against the loss of one (`redundancy`).
+//! safe against the loss of one (`redundancy`). `restore` takes the same steps, with a backup as the first store.
 
 mod destination;
 mod network;
+pub(super) mod recovery_key;
 mod redundancy;
+mod restore;
 mod setup;
+
+pub(super) use restore::Restore;
 
 use super::machines::{MachineFlags, combined, named, parse_tag};
 use crate::client::package::Package;
@@ -13,12 +17,16 @@ use crate::decide::plan::{Entry, Plan, Planner, is_public};
 use clap::Args;
 use destination::Destination;
 use ipnet::IpNet;
+use redundancy::Safety;
 use regrow_client::exit::{Code, Failure, print, say};
 use regrow_client::ssh::{Ssh, SshHost};
 use regrow_client::target::Target;
 use regrow_model::Name;
 use regrow_model::app::Edition;
 use regrow_text::{columns, counted};
+use setup::FirstStore;
+
+const UNFINISHED: &str = "not all is done: remove the cause, and run the same command again";
 
 /// Make machines nodes of a cluster, over ssh
 ///
@@ -73,12 +81,23 @@ enum Role {
     Worker,
 }
 
+/// What a machine is to become.
+struct NodeRequest {
+    host: SshHost,
+    name: Option<Name>,
+    role: Option<Role>,
+    tags: Vec<String>,
+    needs_docker: bool,
+}
+
 /// A machine that has passed its checks.
 struct Candidate {
     remote: RemoteMachine,
     plan: Plan,
     /// Its role, unless it has a valid certificate already.
     role: Role,
+    tags: Vec<String>,
+    needs_docker: bool,
 }
 
 impl Add {
@@ -88,22 +107,21 @@ impl Add {
     }
 
     pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
-        // Not by clap, whose message would repeat a password in front of the host.
-        let machines = self
-            .machines
-            .iter()
-            .map(|text| parse_machine(text))
-            .collect::<Result<Vec<_>, _>>()
-            .map_err(Failure::usage)?;
+        let mut machines = parse_machines(&self.machines)?;
+        for machine in &mut machines {
+            machine.role = self.role;
+            machine.tags.clone_from(&self.tag);
+        }
         let package = Package::open(self.flags.package.as_deref())?;
-        let logins: Vec<Ssh> = machines.iter().map(|(_, host)| Ssh::new(host.clone())).collect();
+        let logins: Vec<Ssh> = machines.iter().map(|machine| Ssh::new(machine.host.clone())).collect();
         let remotes = self.flags.open(&logins).await;
         let reached: Vec<&RemoteMachine> = remotes.iter().flatten().collect();
         let destination = Destination::find(target, self.cluster.as_ref(), &reached).await?;
         if destination.is_new() && self.role == Some(Role::Worker) {
             return Err(Failure::usage("a worker needs a cluster: first add a machine without `--role worker`"));
         }
-        let (candidates, mut failures) = self.plan(&machines, remotes, &destination, &package);
+        let (candidates, mut failures) =
+            plan(machines.into_iter().zip(remotes).collect(), self.network, &destination, &package);
         let are_all_new =
             !candidates.is_empty() && candidates.iter().all(|candidate| candidate.plan.entry == Entry::New);
         if self.is_founding && !destination.is_new() && are_all_new {
@@ -114,7 +132,7 @@ impl Add {
             ));
         }
         if !candidates.is_empty() {
-            show(&candidates, &destination)?;
+            show(&candidates, &destination, "founds the cluster")?;
             if self.turns_on_private_network(&destination) {
                 print("The nodes get a private network, which needs UDP port 7947 between them.\n")?;
             } else {
@@ -134,21 +152,25 @@ impl Add {
         }
         self.flags.confirm().await?;
 
-        let results = setup::all(&candidates, &destination, &package, &self.tag).await;
-        let mut nodes = Vec::new();
-        for (candidate, result) in candidates.iter().zip(results) {
-            match result {
-                Ok(()) => nodes.push(candidate),
-                Err(failure) => failures.push(named(&candidate.remote.login.host, failure)),
-            }
-        }
+        let (nodes, failed) = setup::all(&candidates, &destination, &package, FirstStore::Empty).await;
+        failures.extend(failed);
         if !nodes.is_empty() {
             failures.extend(self.choose_defaults(&nodes, &destination).await.err());
             let secured = redundancy::ensure(&nodes, &destination).await;
             failures.extend(destination.save(&nodes, target).await.err());
-            failures.extend(secured.map(say).err());
+            match secured {
+                Ok(Safety { summary, key_files }) => {
+                    say(summary);
+                    let has_key = self.is_founding && destination.context_folder().is_some();
+                    if has_key {
+                        failures.extend(recovery_key::hand_over(&nodes, &destination).await.err());
+                    }
+                    key_files.filter(|_| !has_key).inspect(|advice| say(advice));
+                }
+                Err(failure) => failures.push(failure),
+            }
         }
-        combined("not all is done: remove the cause, and run the same command again", &failures)
+        combined(UNFINISHED, &failures)
     }
 
     /// The edition that is asked for a new cluster.
@@ -177,62 +199,62 @@ impl Add {
         }
         Ok(())
     }
-
-    /// Refuses a role that a running node does not have, and tags that would not reach a worker.
-    fn check_unchanged(&self, name: &Name, destination: &Destination) -> Result<(), Failure> {
-        let Some(node) = destination.nodes.iter().find(|node| node.name == *name) else { return Ok(()) };
-        let is_new = |tag: &&String| !node.tags.iter().any(|(name, value)| **tag == format!("{name}={value}"));
-        let why = match self.tag.iter().find(is_new) {
-            _ if self.role.is_some_and(|role| node.worker != (role == Role::Worker)) => {
-                format!("{name} has the other role: to change it, first run `regrow node remove {name}`")
-            }
-            Some(tag) if node.worker => format!("{name} is a worker already: run `regrow node tag {name} {tag}`"),
-            _ => return Ok(()),
-        };
-        Err(Failure::new(Code::Refused, why))
-    }
-
-    fn plan(
-        &self,
-        machines: &[(Option<Name>, SshHost)],
-        remotes: Vec<Result<RemoteMachine, Failure>>,
-        destination: &Destination,
-        package: &Package,
-    ) -> (Vec<Candidate>, Vec<Failure>) {
-        let nodes =
-            destination.nodes.iter().filter_map(|node| Some((node.name.clone(), node.address.parse().ok()?))).collect();
-        let host_names = remotes.iter().flatten().map(|remote| remote.machine.host_name.clone()).collect();
-        let mut planner =
-            Planner { build: &package.build, network: self.network, nodes, host_names, planned: Vec::new() };
-        let (mut candidates, mut failures) = (Vec::new(), Vec::new());
-        let mut control_nodes = destination.nodes.iter().filter(|node| !node.worker).count();
-        for ((name, host), remote) in machines.iter().zip(remotes) {
-            let candidate = remote.and_then(|remote| {
-                let plan =
-                    destination.accepts(&remote.machine).and_then(|()| planner.plan(&remote.machine, name.as_ref()));
-                let plan = plan.map_err(|why| Failure::new(Code::Refused, why))?;
-                self.check_unchanged(&plan.node, destination)?;
-                let lacks_control = control_nodes < destination.control_nodes_wanted;
-                let role = self.role.unwrap_or(if lacks_control { Role::Control } else { Role::Worker });
-                control_nodes += usize::from(role == Role::Control && plan.entry != Entry::Member);
-                Ok(Candidate { remote, plan, role })
-            });
-            match candidate {
-                Ok(candidate) => candidates.push(candidate),
-                Err(failure) => failures.push(named(host, failure)),
-            }
-        }
-        (candidates, failures)
-    }
 }
 
-fn show(candidates: &[Candidate], destination: &Destination) -> Result<(), Failure> {
+/// Refuses a role that a running node does not have, and tags that would not reach a worker.
+fn check_unchanged(request: &NodeRequest, name: &Name, destination: &Destination) -> Result<(), Failure> {
+    let Some(node) = destination.nodes.iter().find(|node| node.name == *name) else { return Ok(()) };
+    let is_new = |tag: &&String| !node.tags.iter().any(|(name, value)| **tag == format!("{name}={value}"));
+    let why = match request.tags.iter().find(is_new) {
+        _ if request.role.is_some_and(|role| node.worker != (role == Role::Worker)) => {
+            format!("{name} has the other role: to change it, first run `regrow node remove {name}`")
+        }
+        Some(tag) if node.worker => format!("{name} is a worker already: run `regrow node tag {name} {tag}`"),
+        _ => return Ok(()),
+    };
+    Err(Failure::new(Code::Refused, why))
+}
+
+fn plan(
+    machines: Vec<(NodeRequest, Result<RemoteMachine, Failure>)>,
+    network: Option<IpNet>,
+    destination: &Destination,
+    package: &Package,
+) -> (Vec<Candidate>, Vec<Failure>) {
+    let nodes =
+        destination.nodes.iter().filter_map(|node| Some((node.name.clone(), node.address.parse().ok()?))).collect();
+    let reached = machines.iter().flat_map(|(_, remote)| remote);
+    let host_names = reached.map(|remote| remote.machine.host_name.clone()).collect();
+    let mut planner = Planner { build: &package.build, network, nodes, host_names, planned: Vec::new() };
+    let (mut candidates, mut failures) = (Vec::new(), Vec::new());
+    let mut control_nodes = destination.nodes.iter().filter(|node| !node.worker).count();
+    for (request, remote) in machines {
+        let candidate = remote.and_then(|remote| {
+            let accepted = destination.accepts(&remote.machine);
+            let plan = accepted.and_then(|()| planner.plan(&remote.machine, request.name.as_ref()));
+            let plan = plan.map_err(|why| Failure::new(Code::Refused, why))?;
+            check_unchanged(&request, &plan.node, destination)?;
+            let lacks_control = control_nodes < destination.control_nodes_wanted;
+            let role = request.role.unwrap_or(if lacks_control { Role::Control } else { Role::Worker });
+            control_nodes += usize::from(role == Role::Control && plan.entry != Entry::Member);
+            Ok(Candidate { remote, plan, role, tags: request.tags.clone(), needs_docker: request.needs_docker })
+        });
+        match candidate {
+            Ok(candidate) => candidates.push(candidate),
+            Err(failure) => failures.push(named(&request.host, failure)),
+        }
+    }
+    (candidates, failures)
+}
+
+/// `founding`: the plan of the first machine in a new cluster.
+fn show(candidates: &[Candidate], destination: &Destination, founding: &str) -> Result<(), Failure> {
     destination.announce();
     let mut rows = vec![["MACHINE", "NODE", "ADDRESS", "INSTALLS", "PLAN"].map(str::to_owned).to_vec()];
-    for (place, Candidate { remote, plan, role }) in candidates.iter().enumerate() {
+    for (place, Candidate { remote, plan, role, .. }) in candidates.iter().enumerate() {
         let installs = Vec::from_iter(plan.installs.then_some("regrow").into_iter().chain(remote.machine.missing()));
         let entry = match plan.entry {
-            Entry::New if place == 0 && destination.is_new() => "founds the cluster",
+            Entry::New if place == 0 && destination.is_new() => founding,
             Entry::New if *role == Role::Worker => "joins as a worker",
             Entry::New => "joins",
             Entry::Returning => "returns",
@@ -275,6 +297,12 @@ fn warn(candidates: &[Candidate], applies: fn(&Candidate) -> bool, text: &str) {
     if !nodes.is_empty() {
         say(format!("Warning for {}: {text}", nodes.join(", ")));
     }
+}
+
+/// Not by clap, whose message would repeat a password in front of the host.
+fn parse_machines(texts: &[String]) -> Result<Vec<NodeRequest>, Failure> {
+    let request = |(name, host)| NodeRequest { host, name, role: None, tags: Vec::new(), needs_docker: false };
+    texts.iter().map(|text| parse_machine(text).map(request).map_err(Failure::usage)).collect()
 }
 
 fn parse_machine(text: &str) -> Result<(Option<Name>, SshHost), String> {

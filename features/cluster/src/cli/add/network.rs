@@ -2,6 +2,7 @@
 
 use crate::cli::waiting::{not_yet, retry};
 use crate::client::remote::RemoteMachine;
+use regrow_client::connection::Client;
 use regrow_client::exit::{Failure, say};
 use regrow_control::features::network::TunnelHealth;
 use regrow_control::status::Status;
@@ -19,13 +20,19 @@ pub(super) async fn turn_on(control_node: &RemoteMachine) -> Result<(), Failure>
         let warning = "until then, strangers reach the ports of apps; to accept that, add --no-private-network";
         Failure::new(failure.code, format!("{}\n  {warning}", failure.message))
     })?;
+    if until_connected(&client).await? == 0 {
+        say("The cluster's spec keeps it off. To change that, add `network: {private: true}`.");
+    }
+    Ok(())
+}
+
+/// Returns the number of nodes in the private network: 0 if it is off.
+pub(super) async fn until_connected(client: &Client) -> Result<usize, Failure> {
     let all_connected = async || {
         let tunnels = client.get::<Status>("/api/status").await?.network;
-        if tunnels.is_empty() {
-            say("The cluster's spec keeps it off. To change that, add `network: {private: true}`.");
-        }
+        let count = tunnels.len();
         let worst = tunnels.into_iter().max_by_key(|tunnel| tunnel.state);
-        let Some(tunnel) = worst.filter(|tunnel| tunnel.state != TunnelHealth::Connected) else { return Ok(()) };
+        let Some(tunnel) = worst.filter(|tunnel| tunnel.state != TunnelHealth::Connected) else { return Ok(count) };
         let why = tunnel.problem.as_deref().unwrap_or(tunnel.state.as_str());
         Err(not_yet(format!("{} is not in the private network: {why}", tunnel.node)))
     };

@@ -21,15 +21,24 @@ const WAIT_MAX: Duration = Duration::from_secs(60);
 const ONE_COPY: &str = "The data of your apps does not: a database or a volume has one copy, on one node.\n\
     `regrow backup ls` shows its backups, and `backups.to` in the cluster's spec sends them off-site.";
 
-/// Works through one of the `added` nodes. Returns the closing words for the user.
-pub(super) async fn ensure(added: &[&Candidate], destination: &Destination) -> Result<String, Failure> {
+/// The closing words for the user.
+pub(super) struct Safety {
+    /// The losses that the cluster survives.
+    pub(super) summary: String,
+    /// The files to keep a copy of, for a user without the recovery key.
+    pub(super) key_files: Option<String>,
+}
+
+/// Works through one of the `added` nodes.
+pub(super) async fn ensure(added: &[&Candidate], destination: &Destination) -> Result<Safety, Failure> {
     for node in added {
         if !node.remote.is_worker().await? {
             return ensure_through(&node.remote).await;
         }
     }
     let cluster = destination.client.as_ref().ok_or_else(|| not_yet("no control node answers"))?;
-    Ok(format!("The cluster has {}.", size(&cluster.get::<Status>("/api/status").await?.nodes)))
+    let nodes = cluster.get::<Status>("/api/status").await?.nodes;
+    Ok(Safety { summary: format!("The cluster has {}.", size(&nodes)), key_files: None })
 }
 
 fn size(nodes: &[NodeStatus]) -> String {
@@ -39,7 +48,7 @@ fn size(nodes: &[NodeStatus]) -> String {
     }
 }
 
-async fn ensure_through(node: &RemoteMachine) -> Result<String, Failure> {
+async fn ensure_through(node: &RemoteMachine) -> Result<Safety, Failure> {
     let client = node.client();
     let mut nodes = client.get::<Status>("/api/status").await?.nodes;
     let count = size(&nodes);
@@ -54,10 +63,11 @@ async fn ensure_through(node: &RemoteMachine) -> Result<String, Failure> {
         format!("The cluster has {count}, and survives the loss of any one.\n{ONE_COPY}")
     };
     if !client.get::<ClusterInfo>(CLUSTER_INFO).await?.shares_keys {
-        return Ok(format!(
+        let summary = format!(
             "{safety}\nIts nodes do not share their keys: copy the master key to new nodes yourself, and keep a copy of it and of \
              keys/ca.key in a safe place."
-        ));
+        );
+        return Ok(Safety { summary, key_files: None });
     }
     let spread = async || match client.get::<Vec<Name>>(HOLDERS).await? {
         holders if holders.len() >= nodes.len().min(MEMBERS) => Ok(holders),
@@ -67,12 +77,13 @@ async fn ensure_through(node: &RemoteMachine) -> Result<String, Failure> {
         ))),
     };
     let holders = retry(WAIT_MAX, spread).await?;
-    Ok(format!(
-        "{safety}\nKeep a copy of these files of {} in a safe place. If all nodes are lost, a backup needs them:\n  \
+    let key_files = format!(
+        "Keep a copy of these files of {} in a safe place. If all nodes are lost, a backup needs them:\n  \
          /etc/regrow/master.key     opens the secrets\n  \
          /var/lib/regrow/keys/ca.*  the certificate authority",
         holders.first().map_or("a node", Name::as_str)
-    ))
+    );
+    Ok(Safety { summary: safety, key_files: Some(key_files) })
 }
 
 async fn replicate(node: &RemoteMachine) -> Result<(), Failure> {

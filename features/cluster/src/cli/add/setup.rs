@@ -2,6 +2,7 @@
 
 use super::destination::Destination;
 use super::{Candidate, Role};
+use crate::cli::machines::named;
 use crate::cli::waiting::{not_yet, retry};
 use crate::client::package::Package;
 use crate::client::remote::AT_ONCE;
@@ -9,6 +10,7 @@ use crate::client::scripts::{PACKAGES, SERVICE};
 use crate::decide::plan::Entry;
 use crate::wire::{CreatedToken, REACH, TOKENS, TokenRequest};
 use futures_util::future::join_all;
+use regrow_backup::cluster::{BackupSource, FoundBackup};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, say};
 use regrow_control::status::Status;
@@ -21,25 +23,32 @@ use tokio::sync::{Mutex, Semaphore};
 const TOKEN_SECONDS: u64 = 600;
 const CLUSTER_MAX: Duration = Duration::from_secs(30);
 
+/// The store that the first node of a new cluster starts with.
+#[derive(Clone, Copy)]
+pub(super) enum FirstStore<'a> {
+    Empty,
+    Restored(&'a BackupSource, &'a FoundBackup),
+}
+
 struct Setup<'a> {
     destination: &'a Destination,
     package: &'a Package,
-    tags: &'a [String],
+    first_store: FirstStore<'a>,
     /// A client of the cluster, once it answers.
     cluster: OnceLock<Client>,
     /// Taken in the order of the machines, so that the next one founds the cluster if the first fails.
     founding: Mutex<()>,
 }
 
-/// The result for each candidate.
-pub(super) async fn all(
-    candidates: &[Candidate],
+/// Returns the candidates that are nodes now, and the failures of the others.
+pub(super) async fn all<'a>(
+    candidates: &'a [Candidate],
     destination: &Destination,
     package: &Package,
-    tags: &[String],
-) -> Vec<Result<(), Failure>> {
+    first_store: FirstStore<'_>,
+) -> (Vec<&'a Candidate>, Vec<Failure>) {
     let cluster = destination.client.clone().map(OnceLock::from).unwrap_or_default();
-    let setup = Setup { destination, package, tags, cluster, founding: Mutex::default() };
+    let setup = Setup { destination, package, first_store, cluster, founding: Mutex::default() };
     if setup.cluster.get().is_none() {
         // All at once: a store may need several of them.
         join_all(candidates.iter().filter(|it| it.plan.entry == Entry::Returning).map(|it| setup.restart(it))).await;
@@ -51,7 +60,15 @@ pub(super) async fn all(
         progress(candidate, if result.is_ok() { "ready" } else { "failed" });
         result
     };
-    join_all(candidates.iter().map(&one)).await
+    let mut nodes = Vec::new();
+    let mut failures = Vec::new();
+    for (candidate, result) in candidates.iter().zip(join_all(candidates.iter().map(&one)).await) {
+        match result {
+            Ok(()) => nodes.push(candidate),
+            Err(failure) => failures.push(named(&candidate.remote.login.host, failure)),
+        }
+    }
+    (nodes, failures)
 }
 
 impl Setup<'_> {
@@ -100,6 +117,10 @@ impl Setup<'_> {
                 progress(candidate, &format!("warning: {failure}"));
             }
         }
+        if candidate.needs_docker {
+            progress(candidate, "installing Docker, if it is missing");
+            candidate.remote.script(regrow_node::INSTALL_DOCKER, "").await?;
+        }
         if candidate.plan.installs {
             progress(candidate, "installing regrow");
             candidate.remote.install(self.package).await?;
@@ -108,8 +129,15 @@ impl Setup<'_> {
     }
 
     async fn found(&self, candidate: &Candidate) -> Result<(), Failure> {
-        progress(candidate, "founding the cluster");
-        let result = candidate.remote.regrow(&format!("node init {}", self.flags(candidate)), "").await;
+        let (activity, verb, input) = match self.first_store {
+            FirstStore::Empty => ("founding the cluster", "init", String::new()),
+            FirstStore::Restored(source, backup) => {
+                let request = serde_json::json!((source, backup)).to_string();
+                ("restoring the store, the keys and the releases", "init-from-backup", request)
+            }
+        };
+        progress(candidate, activity);
+        let result = candidate.remote.regrow(&format!("node {verb} {}", flags(candidate)), &input).await;
         // A machine that may have keys now is the founder, even if its agent does not run: there must not be two clusters.
         if result.is_ok() || !candidate.remote.inspect().await.is_ok_and(|machine| machine.authority.is_empty()) {
             let _ = self.cluster.set(candidate.remote.client());
@@ -122,16 +150,16 @@ impl Setup<'_> {
         let request = TokenRequest { seconds: TOKEN_SECONDS, uses: 1, worker: candidate.role == Role::Worker };
         let created: CreatedToken = retry(CLUSTER_MAX, async || cluster.post(TOKENS, &request).await).await?;
         let result =
-            candidate.remote.regrow(&format!("node join --wait 1m {}", self.flags(candidate)), &created.token).await;
+            candidate.remote.regrow(&format!("node join --wait 1m {}", flags(candidate)), &created.token).await;
         // Otherwise it expires.
         let _ = cluster.post::<()>(&format!("{TOKENS}/{}/revoke", created.line.id), &()).await;
         result.map(drop)
     }
+}
 
-    fn flags(&self, Candidate { plan, .. }: &Candidate) -> String {
-        let tags: String = self.tags.iter().map(|tag| format!(" --tag={}", quoted(tag))).collect();
-        format!("--node {} --address {}{tags}", plan.node, plan.address)
-    }
+fn flags(Candidate { plan, tags, .. }: &Candidate) -> String {
+    let tags: String = tags.iter().map(|tag| format!(" --tag={}", quoted(tag))).collect();
+    format!("--node {} --address {}{tags}", plan.node, plan.address)
 }
 
 /// A node that reaches the store, but that the others do not reach, would be taken for a failed one.

@@ -1,0 +1,100 @@
+//! `regrow node find-backup` and `regrow node init-from-backup`, which `cluster restore` runs on a new machine.
+//!
+//! Both read their request as JSON from standard input, because it has secrets.
+
+use super::join::{NodeFlags, finish, first_certificate};
+use crate::client::restored::{self, RestoredFiles};
+use clap::Args;
+use futures_util::future::join_all;
+use regrow_backup::cluster::{BackupSource, FoundBackup, Manifest};
+use regrow_client::connection::Client;
+use regrow_client::credentials::{Access, SYSTEM_DATA};
+use regrow_client::exit::{Code, Failure, print_json};
+use regrow_client::keys::Folder;
+use regrow_client::target::Target;
+use regrow_model::Name;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use std::path::Path;
+use std::time::Duration;
+
+const PROBE_TIME_MAX: Duration = Duration::from_secs(3);
+
+/// Print the newest backup of a cluster, for `cluster restore`
+#[derive(Args)]
+pub struct FindBackup {}
+
+/// Make this machine the first node of a restored cluster, for `cluster restore`
+#[derive(Args)]
+pub struct InitFromBackup {
+    #[command(flatten)]
+    node: NodeFlags,
+}
+
+/// The output of `find-backup`.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Findings {
+    pub(super) backup: FoundBackup,
+    /// The nodes in that backup whose agents still respond.
+    pub(super) running: Vec<Name>,
+}
+
+impl FindBackup {
+    /// A node prints the backup that it was restored from: by now the newest one can be that of its own cluster.
+    pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
+        let source: BackupSource = read_request()?;
+        let data = target.data.clone().unwrap_or_else(|| SYSTEM_DATA.into());
+        if Folder::found(&data).is_some() {
+            let hint =
+                "a restore needs new machines; to use this one, run `regrow down` there and move /var/lib/regrow away";
+            let refusal = || Failure::new(Code::Refused, format!("it is a node of a cluster\n  {hint}"));
+            let backup = restored::origin(&data)?.ok_or_else(refusal)?;
+            return print_json(&Findings { backup, running: Vec::new() });
+        }
+        regrow_agent::folder::open(&data)?;
+        let backup = source.find(&data).await?;
+        let running = running_nodes(&backup.manifest, &data).await?;
+        print_json(&Findings { backup, running })
+    }
+}
+
+impl InitFromBackup {
+    pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
+        let (source, backup): (BackupSource, FoundBackup) = read_request()?;
+        let machine = self.node.open(target)?;
+        if Folder::found(&machine.data).is_some() {
+            self.node.check_unchanged(&machine)?;
+            return finish(&machine, false).await;
+        }
+        if restored::origin(&machine.data)?.is_none() {
+            machine.check_unused().await?;
+        }
+        let settings = self.node.settings(&machine, None)?;
+        let files = RestoredFiles::unpack(&machine, &source, &backup).await?;
+        files.prepare(&source.target, &first_certificate(&settings)?).await?;
+        machine.commit(&settings, &files.master_keys()?, &files.hand_over(&backup)?).await?;
+        files.remove()?;
+        finish(&machine, true).await
+    }
+}
+
+/// The error of the parser could quote a secret.
+fn read_request<T: DeserializeOwned>() -> Result<T, Failure> {
+    let request = serde_json::from_reader(std::io::stdin().lock());
+    request.map_err(|_| Failure::usage("this command is only for `regrow cluster restore` of the same release"))
+}
+
+/// Another tenant can have an old address by now, but no certificate of the cluster.
+async fn running_nodes(manifest: &Manifest, data: &Path) -> Result<Vec<Name>, Failure> {
+    let authority = tempfile::NamedTempFile::new_in(data).map_err(Failure::failed)?;
+    std::fs::write(&authority, &manifest.authority).map_err(Failure::failed)?;
+    let access = Access { tls_ca: Some(authority.path().to_owned()), ..Access::default() };
+    let responds = async |url: &str| {
+        let Ok(client) = Client::find(Some(url), data, &access) else { return false };
+        let response = tokio::time::timeout(PROBE_TIME_MAX, client.get::<serde_json::Value>("/api/status")).await;
+        matches!(response, Ok(Ok(_) | Err(Failure { code: Code::Refused, .. })))
+    };
+    let urls = manifest.cluster.nodes.iter().filter_map(|(name, node)| Some((name, node.http.as_deref()?)));
+    let probes = urls.map(async |(name, url)| responds(url).await.then(|| name.clone()));
+    Ok(join_all(probes).await.into_iter().flatten().collect())
+}
