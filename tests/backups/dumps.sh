@@ -26,7 +26,7 @@ services:
     volumes: [root:/var/lib/mysql]
   user:
     image: mariadb:10
-    environment: {MYSQL_DATABASE: shop, MYSQL_USER: shop, MYSQL_PASSWORD: my-password}
+    environment: {MYSQL_HOST: user, MYSQL_DATABASE: shop, MYSQL_USER: shop, MYSQL_PASSWORD: my-password}
     volumes: [user:/var/lib/mysql]
 volumes: {pg: , root: , user: }
 END

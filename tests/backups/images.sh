@@ -59,6 +59,7 @@ mariadb_image() { # NAME
     printf '[client-server]\nsocket=/tmp/mysql.sock\n[mysqld]\nuser=db\ndatadir=/var/lib/mysql\ninnodb_log_file_size=8M\n' >mariadb/etc/my.cnf
     cat >mariadb/start <<'END'
 #!/bin/sh -e
+unset MYSQL_HOST
 if [ ! -d /var/lib/mysql/mysql ]; then
     mariadb-install-db --auth-root-authentication-method=normal --skip-test-db --skip-name-resolve --force
     "$@" --skip-networking &

@@ -79,6 +79,8 @@ mysql_sql() {
 
 # Root's password is often random, and then only the app's user can log in.
 mysql_connect() {
+    # A file of variables that the app shares names the server for the app.
+    unset MYSQL_HOST MARIADB_HOST
     client=$(command -v mariadb || echo mysql)
     user=root
     MYSQL_PWD=$(setting MARIADB_ROOT_PASSWORD MYSQL_ROOT_PASSWORD)
