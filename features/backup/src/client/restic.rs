@@ -59,6 +59,8 @@ pub(crate) struct Restic {
     watched: Vec<(PathBuf, Reserve)>,
     /// The target's folder, which must exist.
     target: Option<PathBuf>,
+    /// restic goes on after a damaged file, if it can.
+    skips_damage: bool,
 }
 
 /// A run that has done its work.
@@ -67,6 +69,8 @@ pub(crate) struct Finished {
     pub(crate) last_line: String,
     /// Files were removed or replaced before a backup could read them.
     pub(crate) has_missed_files: bool,
+    /// See [`Restic::skip_damage`].
+    pub(crate) has_skipped_damage: bool,
 }
 
 impl Restic {
@@ -91,6 +95,7 @@ impl Restic {
             secrets: vec![access.password.clone()],
             watched: vec![(scratch.path().to_owned(), Reserve::Working)],
             target: None,
+            skips_damage: false,
         };
         let name = &access.name;
         let repository = match &access.server {
@@ -121,6 +126,11 @@ impl Restic {
 
     pub(crate) fn watch(&mut self, folder: &Path, reserve: Reserve) {
         self.watched.push((folder.to_owned(), reserve));
+    }
+
+    /// For a list of snapshots, which is of use also without the damaged ones.
+    pub(crate) fn skip_damage(&mut self) {
+        self.skips_damage = true;
     }
 
     /// Lets restic use the reserve of a target's folder, to delete backups there.
@@ -154,7 +164,7 @@ impl Restic {
         let last_line = std::thread::spawn(move || output?.lines().map_while(Result::ok).last());
         let errors = self.supervise(&mut child).inspect_err(|_| stop(&mut child));
         let status = child.wait().map_err(cannot("wait for", &self.program))?;
-        let errors = errors?;
+        let (errors, has_skipped_damage) = errors?;
         let has_missed_files = match status.code() {
             Some(0) => false,
             Some(SOME_FILES_UNREAD) => true,
@@ -162,18 +172,24 @@ impl Restic {
             Some(LOCKED) => return Err(OrderError::Locked),
             Some(WRONG_PASSWORD) => return Err(OrderError::WrongKey),
             Some(_) | None if errors.is_empty() => return Err(OrderError::Restic(regrow_node::child::ending(status))),
+            Some(_) | None if has_skipped_damage => return Err(OrderError::Damaged(errors)),
             Some(_) | None => return Err(failure(errors)),
         };
-        Ok(Finished { last_line: last_line.join().ok().flatten().unwrap_or_default(), has_missed_files })
+        Ok(Finished {
+            last_line: last_line.join().ok().flatten().unwrap_or_default(),
+            has_missed_files,
+            has_skipped_damage,
+        })
     }
 
-    /// Reads its errors until it ends, and returns the last ones. It must be stopped after an error.
-    fn supervise(&self, child: &mut Child) -> Result<String, OrderError> {
+    /// Reads its errors until it ends, and returns the last ones, and whether it has skipped damage. It must be stopped after an error.
+    fn supervise(&self, child: &mut Child) -> Result<(String, bool), OrderError> {
         let errors = BufReader::new(child.stderr.take().expect("it is piped"));
         let (sender, lines) = mpsc::sync_channel(ERROR_LINES_MAX);
         std::thread::spawn(move || errors.split(b'\n').map_while(Result::ok).for_each(|line| drop(sender.send(line))));
         let mask = Mask::new(&Vec::from_iter(self.secrets.iter().map(Secret::new)));
         let mut last = VecDeque::new();
+        let mut has_skipped_damage = false;
         loop {
             match lines.recv_timeout(ROOM_CHECK_PERIOD) {
                 Ok(line) => {
@@ -181,13 +197,16 @@ impl Restic {
                     let line = mask.masked(message_in(&object, &line));
                     // An app chooses the names of its files, so those lines say nothing about the repository.
                     let checked = if object["message_type"] == "error" { check_file(&line) } else { check_line(&line) };
-                    checked?;
+                    match checked {
+                        Err(OrderError::Damaged(_)) if self.skips_damage => has_skipped_damage = true,
+                        checked => checked?,
+                    }
                     let line = regrow_text::truncated(&line, ERROR_LINE_BYTES_MAX);
                     last.extend((!line.is_empty()).then_some(line));
                     last.drain(..last.len().saturating_sub(ERROR_LINES_MAX));
                 }
                 Err(RecvTimeoutError::Timeout) => {}
-                Err(RecvTimeoutError::Disconnected) => return Ok(Vec::from(last).join("; ")),
+                Err(RecvTimeoutError::Disconnected) => return Ok((Vec::from(last).join("; "), has_skipped_damage)),
             }
             self.watched.iter().try_for_each(|(folder, reserve)| reserve.check(folder, 0))?;
         }
@@ -237,6 +256,12 @@ impl Restic {
     }
 }
 
+/// Whether a run has failed because a snapshot that it was given does not exist.
+pub(crate) fn lacks_snapshot(error: &OrderError) -> bool {
+    let (OrderError::Restic(text) | OrderError::Damaged(text)) = error else { return false };
+    text.contains("Load(<snapshot/") && ["does not exist", "no such file"].iter().any(|sign| text.contains(sign))
+}
+
 /// A pattern that matches only this path.
 pub(crate) fn literal_pattern(path: &str) -> String {
     let mut pattern = String::new();
@@ -270,8 +295,8 @@ fn failure(errors: String) -> OrderError {
     if errors.contains("unable to start the sftp session") {
         return OrderError::NoSftpSession;
     }
-    match errors.split_once("; Is there a repository") {
-        Some((cause, _)) => OrderError::Unreachable(cause.to_owned()),
+    match errors.split_once("Is there a repository") {
+        Some((cause, _)) => OrderError::Unreachable(cause.trim_end_matches([' ', ';']).to_owned()),
         None => OrderError::Restic(errors),
     }
 }

@@ -2,7 +2,7 @@
 //! and the folder of each dumped server behind an empty one.
 
 use super::{passes, scan, sqlite};
-use crate::client::restic::{Restic, literal_pattern};
+use crate::client::restic::{Restic, lacks_snapshot, literal_pattern};
 use crate::client::room::Reserve;
 use crate::client::staging::with_journals;
 use crate::database::dump::DumpFile;
@@ -84,13 +84,20 @@ impl<'a> Snapshot<'a> {
             }
         }
 
-        let mut command = restic.command(["backup", "--json", "--quiet", "--no-scan", "--host", host.as_str()]);
-        command.args(parent.map(|parent| format!("--parent={parent}")));
-        let journals = self.copied.iter().flat_map(|database| with_journals(database).skip(1));
-        command.args(journals.map(|journal| format!("--exclude={}", literal_pattern(&journal))));
         let kinds =
             BTreeSet::from_iter(sources.iter().map(kind_of).chain([DUMPS]).filter(|kind| top.join(kind).exists()));
-        let finished = restic.run(command.args(kinds).current_dir(&top))?;
+        let back_up = |parent: Option<&str>| {
+            let mut command = restic.command(["backup", "--json", "--quiet", "--no-scan", "--host", host.as_str()]);
+            command.arg(parent.map_or("--force".to_owned(), |parent| format!("--parent={parent}")));
+            let journals = self.copied.iter().flat_map(|database| with_journals(database).skip(1));
+            command.args(journals.map(|journal| format!("--exclude={}", literal_pattern(&journal))));
+            restic.run(command.args(&kinds).current_dir(&top))
+        };
+        let finished = match back_up(parent) {
+            // The catalog in a restored store can name a snapshot that has expired since.
+            Err(error) if lacks_snapshot(&error) => back_up(None)?,
+            result => result?,
+        };
 
         let summary: serde_json::Value = serde_json::from_str(&finished.last_line).unwrap_or_default();
         let id = summary["snapshot_id"].as_str().ok_or_else(|| OrderError::Restic("it names no snapshot".into()))?;
