@@ -45,11 +45,18 @@ has 'no such backup of a cluster.*the oldest one is of' exits 1 "${restore[@]}" 
 has 'restores the store.*no machine replaces n2.*`backups.to` changes' "${restore[@]}" --dry-run
 is_bare
 
-echo '--- the newest backup is damaged'
+echo '--- an old snapshot is damaged'
 cp -a copy intact
+oldest=$(find copy/cluster/snapshots -type f -printf '%T@ %p\n' | sort -n | awk 'NR == 1 { print $2 }')
+echo flipped | dd of="$oldest" bs=1 seek=40 conv=notrunc status=none
+rm -r m4/var/lib/regrow/data-backups/cache
+has 'restores the store.*some backups of the cluster are damaged' "${restore[@]}" --dry-run
+cp -a intact/cluster copy
+
+echo '--- the newest backup is damaged'
 find copy/cluster/data -type f | sed s/^copy/nas/ | sort | comm -23 - earlier-packs | sed s/^nas/copy/ | while read -r pack; do
     chmod u+w "$pack"
-    head -c "$(stat -c %s "$pack")" /dev/urandom >"$pack"
+    shred --exact --iterations 1 "$pack"
 done
 rm -rf m4/var/lib/regrow/data-backups/cache
 has 'cannot read the backup.*`--at 20[-0-9T:]+Z` takes the one before it' exits 1 "${restore[@]}"
@@ -57,6 +64,11 @@ is_bare
 earlier=$(exits 1 "${restore[@]}" 2>&1 | grep -oP -e '--at \K[^`]+')
 has 'restores the store' "${restore[@]}" --at "$earlier" --dry-run
 cp -a intact/cluster copy
+rm copy/blog-web-0/snapshots/*
+has 'there are later backups.*this backup of blog-web-0 has expired' "${restore[@]}" --at "$earlier" --dry-run
+cp -a intact/blog-web-0 copy
+# The restored catalog names these as its newest backups.
+find copy/cluster/snapshots -type f -printf '%T@ %p\n' | sort -n | head -n -1 | cut -d ' ' -f 2 | xargs rm
 
 echo '--- the command and the machine are killed, and a backup of data is missing'
 mv copy/blog-web-0 elsewhere
@@ -88,10 +100,25 @@ lacks n2 regrow context ls
 has "on $PWD/copy" regrow backup now
 regrow backup verify
 
-echo '--- a machine of a running cluster is refused, and a removed context leaves its key'
-with_restic 5
-regrow cluster create --cluster other --no-private-network root@10.77.0.5
-has 'it is a node of a cluster' exits 1 regrow cluster restore --cluster prod --from "$PWD/copy" root@10.77.0.5
+echo '--- a later run takes neither another backup nor another key'
 key=$(<config/regrow/contexts/prod/recovery.key)
+has 'it was restored from .*/copy, as of 20' exits 1 "${restore[@]}" --at "$earlier"
+REGROW_RECOVERY_KEY=$(printf %064d 0) "${restore[@]}"
+is "$key" cat config/regrow/contexts/prod/recovery.key
+
+echo '--- a drill beside it takes neither the current context nor the real spec'
+with_restic 5
+cp -a copy drill
+has 'still runs on n3.*for a drill, copy the target' exits 3 regrow cluster restore --from "$PWD/copy" root@10.77.0.5
+has 'add `--cluster NAME`' exits 3 regrow cluster restore --from "$PWD/drill" root@10.77.0.5
+REGROW_RECOVERY_KEY=$key has 'this is a drill' regrow cluster restore --from "$PWD/drill" --cluster drill root@10.77.0.5
+has 'prod +\*' regrow context ls
+has 'drill' exits 3 regrow --context drill apply
+REGROW_CONTEXT=drill is first note blog 'cat notes/blog'
+
+echo '--- a machine of another cluster is refused, and a removed context leaves its key'
+with_restic 6
+regrow cluster create --cluster other --no-private-network root@10.77.0.6
+has 'it is a node of a cluster' exits 1 regrow cluster restore --cluster prod --from "$PWD/copy" root@10.77.0.6
 has 'recovery key is kept in' regrow context rm prod
 is "$key" cat config/regrow/contexts/prod-recovery-*.key

@@ -107,6 +107,11 @@ destroy 2 3 4
 stop TERM shop
 stop TERM blog
 rm -r shop blog regrow.yaml config
+# The login for S3 was on the laptop too, so it is revoked.
+stop TERM s3
+start_s3 1 rescue
+export AWS_ACCESS_KEY_ID=rescue
+soon curl -s http://10.77.0.1:8333
 "${restore[@]}" --key-file recovery.key 2>&1 | tee restore.out
 has 'DNS records of blog.test, shop.test to the new machines: 10.77.0.5, 10.77.0.6, 10.77.0.7' cat restore.out
 for host in 5 6 7; do

@@ -22,6 +22,7 @@ rent() { # HOST…: new machines
 start_docker() { # HOST…: the socket is in the machine's own /run
     local host
     for host in "$@"; do
+        # shellcheck disable=SC2016 # the machine expands it
         inside "$host" 'echo {} >/run/daemon.json
             PATH=$PATH:/usr/sbin setsid dockerd --config-file /run/daemon.json -H unix:///run/docker.sock &>/var/lib/dockerd.log &'
     done

@@ -33,7 +33,7 @@ mod long {
     #[test]
     fn a_restore_of_a_cluster_survives_kills_damage_and_mistakes() {
         needs!(SHOP, SSHD, PRIVATE, "busybox", "etcd", "strip");
-        run("backups/cluster_failures.sh", 5, &["restic"], &[]);
+        run("backups/cluster_failures.sh", 6, &["restic"], &[]);
     }
 
     #[test]

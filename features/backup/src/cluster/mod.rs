@@ -13,4 +13,4 @@ mod layout;
 mod read;
 
 pub use layout::{KEYS, MASTER_KEY, Manifest, STORE, UPLOADS};
-pub use read::{BackupSource, FoundBackup};
+pub use read::{BackupSearch, BackupSource, FoundBackup};

@@ -6,14 +6,14 @@ use crate::client::restic::Restic;
 use crate::client::room::Reserve;
 use crate::error::{OrderError, cannot};
 use crate::order::{RepositoryAccess, RepositoryServer};
-use regrow_client::exit::{Code, Failure, plain};
+use regrow_client::exit::{Failure, plain};
 use regrow_control::features::data_backup::cluster::REPOSITORY;
-use regrow_model::Time;
+use regrow_control::features::data_backup::recovery::BackupLocation;
 use regrow_model::backup::short_id;
+use regrow_model::{InstanceId, Time};
 use regrow_node::blocking;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 use std::path::Path;
 
 /// After damage, the backups go on in `cluster.2` and so on. The search ends after so many missing names in a row.
@@ -22,10 +22,8 @@ const MISSING_REPOSITORIES_MAX: usize = 3;
 /// The backups of a lost cluster, with their credentials. It has no `Debug`.
 #[derive(Serialize, Deserialize)]
 pub struct BackupSource {
-    /// As `backups.to`.
-    pub target: String,
-    /// As `backups.environment`.
-    pub environment: BTreeMap<String, String>,
+    /// Where they are.
+    pub location: BackupLocation,
     /// The recovery key.
     pub key: String,
     /// As `runtimes.mirror`, for a machine without restic.
@@ -47,6 +45,27 @@ pub struct FoundBackup {
     pub manifest: Manifest,
 }
 
+/// The result of a search.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct BackupSearch {
+    /// The backup to restore.
+    pub chosen: FoundBackup,
+    /// The newest one, if that is another, and can be read.
+    pub newest: Option<FoundBackup>,
+    /// Some snapshots cannot be read, so there may have been newer ones.
+    pub has_damage: bool,
+    /// The slots whose backup in `chosen` has expired since.
+    pub expired_data: Vec<InstanceId>,
+}
+
+/// The snapshots that can be read.
+#[derive(Default)]
+struct Snapshots {
+    /// The time, the repository and the id of each.
+    found: Vec<(Time, String, String)>,
+    has_damage: bool,
+}
+
 #[derive(Deserialize)]
 struct ListedSnapshot {
     id: String,
@@ -54,26 +73,29 @@ struct ListedSnapshot {
 }
 
 impl BackupSource {
-    /// The newest backup. `data`: the machine's data folder.
-    pub async fn find(&self, data: &Path) -> Result<FoundBackup, Failure> {
-        let mut all = self.list(data).await?;
-        let oldest = all.first().map(|(at, ..)| at.utc());
-        // People name whole seconds.
-        all.retain(|(at, ..)| self.at.is_none_or(|limit| at.0 / 1_000 <= limit.0 / 1_000));
-        let Some((at, repository, id)) = all.pop() else {
-            let hint = match oldest {
-                Some(oldest) => format!("the oldest one is of {oldest}"),
+    /// The newest backup within `at`. `data`: the machine's data folder.
+    pub async fn find(&self, data: &Path) -> Result<BackupSearch, Failure> {
+        let Snapshots { found, has_damage } = self.list(data).await.map_err(|error| self.failure(&error, None))?;
+        let Some(within) = found.iter().rfind(|(at, ..)| self.allows(*at)) else {
+            let hint = match found.first() {
+                Some((oldest, ..)) => format!("the oldest one is of {}", oldest.utc()),
+                None if has_damage => "its snapshots are damaged".to_owned(),
                 None => "--from must be the `backups.to` of the lost cluster".to_owned(),
             };
-            return Err(Failure::new(
-                Code::NotFound,
-                format!("{} has no such backup of a cluster\n  {hint}", self.target),
-            ));
+            return Err(Failure::failed(format!("{} has no such backup of a cluster\n  {hint}", self.location.target)));
         };
-        let arguments = ["dump", "--no-lock", &id, MANIFEST].map(str::to_owned);
-        let manifest = self.query(data, &repository, arguments.into()).await;
-        let manifest = manifest.map_err(|error| self.failure(&error, Some((&id, at))))?;
-        Ok(FoundBackup { repository, id, at, manifest })
+        let chosen = self.describe(data, within).await?;
+        let mut search = BackupSearch { chosen, newest: None, has_damage, expired_data: Vec::new() };
+        if let Some(newest) = found.last().filter(|newest| *newest != within) {
+            search.newest = self.describe(data, newest).await.ok();
+            search.expired_data = self.expired_data(data, &search.chosen).await?;
+        }
+        Ok(search)
+    }
+
+    /// Whether a backup of this time is within `at`. People name whole seconds.
+    pub fn allows(&self, time: Time) -> bool {
+        self.at.is_none_or(|limit| time.0 / 1_000 <= limit.0 / 1_000)
     }
 
     /// Unpacks a backup into a folder. The files of an interrupted attempt there are not fetched again.
@@ -89,47 +111,67 @@ impl BackupSource {
         unpacked.await.map_err(|error| self.failure(&error, Some((&backup.id, backup.at))))
     }
 
-    /// The time, the repository and the id of each backup, the oldest first.
-    async fn list(&self, data: &Path) -> Result<Vec<(Time, String, String)>, Failure> {
-        let mut all = Vec::new();
-        let mut first_error = None;
+    async fn describe(&self, data: &Path, snapshot: &(Time, String, String)) -> Result<FoundBackup, Failure> {
+        let (at, repository, id) = snapshot.clone();
+        let arguments = ["dump", "--no-lock", &id, MANIFEST].map(str::to_owned);
+        let read = move |restic: Restic| parsed(&restic.run(&mut restic.command(arguments))?.last_line);
+        let manifest = self.with_restic(data, &repository, read).await;
+        let manifest = manifest.map_err(|error| self.failure(&error, Some((&id, at))))?;
+        Ok(FoundBackup { repository, id, at, manifest })
+    }
+
+    /// The backups of the cluster and those of its data expire each by their own times.
+    async fn expired_data(&self, data: &Path, backup: &FoundBackup) -> Result<Vec<InstanceId>, Failure> {
+        let mut expired = Vec::new();
+        for (slot, old) in &backup.manifest.cluster.data {
+            let Some(needed) = &old.backup else { continue };
+            let snapshots = match self.snapshots(data, &needed.repository).await {
+                Err(OrderError::RepositoryMissing) => Snapshots::default(),
+                listed => listed.map_err(|error| self.failure(&error, None))?,
+            };
+            if !snapshots.found.iter().any(|(.., id)| *id == needed.id) {
+                expired.push(slot.clone());
+            }
+        }
+        Ok(expired)
+    }
+
+    /// Those of the cluster in all its repositories, the oldest first.
+    async fn list(&self, data: &Path) -> Result<Snapshots, OrderError> {
+        let mut all = Snapshots::default();
         let mut missing = 0;
         let later_names = (2..).map(|number| format!("{REPOSITORY}.{number}"));
         for name in std::iter::once(REPOSITORY.to_owned()).chain(later_names) {
-            let arguments = ["snapshots", "--json", "--no-lock"].map(str::to_owned);
-            match self.query::<Vec<ListedSnapshot>>(data, &name, arguments.into()).await {
-                Ok(snapshots) => {
+            match self.snapshots(data, &name).await {
+                Ok(Snapshots { found, has_damage }) => {
                     missing = 0;
-                    all.extend(
-                        snapshots.into_iter().filter_map(|found| Some((found.began()?, name.clone(), found.id))),
-                    );
+                    all.found.extend(found);
+                    all.has_damage |= has_damage;
                 }
                 Err(OrderError::RepositoryMissing) => missing += 1,
-                // The cluster has gone on in the next repository, if it has noticed the damage.
-                Err(error @ OrderError::Damaged(_)) => {
-                    missing = 0;
-                    first_error.get_or_insert(error);
-                }
-                Err(error) => return Err(self.failure(&error, None)),
+                Err(error) => return Err(error),
             }
             if missing == MISSING_REPOSITORIES_MAX {
                 break;
             }
         }
-        all.sort();
-        first_error.filter(|_| all.is_empty()).map_or(Ok(all), |error| Err(self.failure(&error, None)))
+        all.found.sort();
+        Ok(all)
     }
 
-    /// Runs restic, which prints one line of JSON.
-    async fn query<T>(&self, data: &Path, repository: &str, arguments: Vec<String>) -> Result<T, OrderError>
-    where
-        T: DeserializeOwned + Send + 'static,
-    {
-        self.with_restic(data, repository, move |restic| {
-            let line = restic.run(&mut restic.command(arguments))?.last_line;
-            serde_json::from_str(&line).map_err(|error| OrderError::Restic(format!("its output: {error}")))
-        })
-        .await
+    async fn snapshots(&self, data: &Path, repository: &str) -> Result<Snapshots, OrderError> {
+        let name = repository.to_owned();
+        let list = move |mut restic: Restic| {
+            restic.skip_damage();
+            let finished = match restic.run(&mut restic.command(["snapshots", "--json", "--no-lock"])) {
+                Err(OrderError::Damaged(_)) => return Ok(Snapshots { found: Vec::new(), has_damage: true }),
+                result => result?,
+            };
+            let listed: Vec<ListedSnapshot> = parsed(&finished.last_line)?;
+            let found = listed.into_iter().filter_map(|snapshot| Some((snapshot.began()?, name.clone(), snapshot.id)));
+            Ok(Snapshots { found: found.collect(), has_damage: finished.has_skipped_damage })
+        };
+        self.with_restic(data, repository, list).await
     }
 
     async fn with_restic<T: Send + 'static>(
@@ -139,10 +181,10 @@ impl BackupSource {
         work: impl FnOnce(Restic) -> Result<T, OrderError> + Send + 'static,
     ) -> Result<T, OrderError> {
         let access = RepositoryAccess {
-            server: RepositoryServer::Offsite(self.target.clone()),
+            server: RepositoryServer::Offsite(self.location.target.clone()),
             name: repository.to_owned(),
             password: self.key.clone(),
-            environment: self.environment.clone(),
+            environment: self.location.environment.clone(),
         };
         let scratch = BackupFolder::in_data(data).scratch()?;
         let mut restic = Restic::in_data(data, self.mirror.as_deref(), &access, &scratch).await?;
@@ -153,27 +195,25 @@ impl BackupSource {
 
     /// The advice of an [`OrderError`] is for a cluster that runs. `backup`: its id and its time.
     fn failure(&self, error: &OrderError, backup: Option<(&str, Time)>) -> Failure {
-        let target = &self.target;
-        let (code, text) = match (error, backup) {
-            (OrderError::WrongKey, _) => {
-                (Code::Refused, format!("this recovery key does not open the backups at {target}"))
-            }
+        let target = &self.location.target;
+        Failure::failed(match (error, backup) {
+            (OrderError::WrongKey, _) => format!("this recovery key does not open the backups at {target}"),
             (OrderError::Unreachable(why), _) => {
                 let hint = "check --from, and for S3 the variables AWS_… of this shell";
-                (Code::Failed, format!("{target} is unreachable or refuses access: {}\n  {hint}", plain(why)))
+                format!("{target} is unreachable or refuses access: {}\n  {hint}", plain(why))
             }
             (OrderError::Damaged(why) | OrderError::Restic(why), Some((id, at))) => {
                 let earlier = Time(at.0.saturating_sub(1_000)).utc();
                 let hint = format!("if it is damaged, `--at {earlier}` takes the one before it");
-                (Code::Failed, format!("cannot read the backup {}: {}\n  {hint}", short_id(id), plain(why)))
+                format!("cannot read the backup {}: {}\n  {hint}", short_id(id), plain(why))
             }
-            (OrderError::Damaged(why), None) => {
-                (Code::Failed, format!("the backups at {target} are damaged: {}", plain(why)))
+            (OrderError::NoRestic(why), _) => {
+                let cause = why.split(';').next().unwrap_or_default();
+                format!("cannot install restic: {cause}\n  install version 0.18 or later there, or add `--mirror URL`")
             }
-            (OrderError::Full(place), _) => (Code::Failed, format!("there is no room {place}; use a larger machine")),
-            (error, _) => (Code::Failed, format!("cannot read the backups at {target}: {error}")),
-        };
-        Failure::new(code, text)
+            (OrderError::Full(place), _) => format!("there is no room {place}; use a larger machine"),
+            (error, _) => format!("cannot read the backups at {target}: {error}"),
+        })
     }
 }
 
@@ -182,4 +222,8 @@ impl ListedSnapshot {
         let timestamp: jiff::Timestamp = self.time.parse().ok()?;
         timestamp.as_millisecond().try_into().ok().map(Time)
     }
+}
+
+fn parsed<T: DeserializeOwned>(output: &str) -> Result<T, OrderError> {
+    serde_json::from_str(output).map_err(|error| OrderError::Restic(format!("its output: {error}")))
 }

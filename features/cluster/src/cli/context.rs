@@ -1,7 +1,7 @@
 use clap::{Args, Subcommand};
 use regrow_client::context::{Context as Saved, LOCAL};
 use regrow_client::exit::{Failure, print, print_json, say};
-use regrow_client::keys::{self, CLIENT};
+use regrow_client::keys::CLIENT;
 use regrow_client::target::Target;
 use regrow_model::Name;
 use regrow_text::columns;
@@ -104,14 +104,7 @@ fn remove(name: Name) -> Result<(), Failure> {
     // A damaged one can be removed too.
     let context = if Saved::names()?.contains(&name) { Saved::new(name) } else { Saved::open(&name) }?;
     let (certificate, path) = (context.folder.certificate(CLIENT), context.folder.as_path());
-    let key = context.folder.path(super::add::recovery_key::FILE);
-    // It may be the only copy, and the context of a lost cluster is the first thing that a user cleans up.
-    if key.exists() {
-        let kept = path.with_file_name(format!("{}-recovery-{}.key", context.name, keys::now()));
-        std::fs::rename(&key, &kept)
-            .map_err(|error| Failure::failed(format!("cannot move {}: {error}", key.display())))?;
-        say(format!("Its recovery key is kept in {}.", kept.display()));
-    }
+    super::add::recovery_key::set_aside(&context.folder)?;
     if Saved::current()?.as_ref() == Some(&context.name) {
         Saved::set_current(LOCAL)?;
     }

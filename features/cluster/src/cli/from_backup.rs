@@ -3,10 +3,10 @@
 //! Both read their request as JSON from standard input, because it has secrets.
 
 use super::join::{NodeFlags, finish, first_certificate};
-use crate::client::restored::{self, RestoredFiles};
+use crate::client::restored::{Origin, RestoreRequest, RestoredFiles};
 use clap::Args;
 use futures_util::future::join_all;
-use regrow_backup::cluster::{BackupSource, FoundBackup, Manifest};
+use regrow_backup::cluster::{BackupSearch, BackupSource, FoundBackup, Manifest};
 use regrow_client::connection::Client;
 use regrow_client::credentials::{Access, SYSTEM_DATA};
 use regrow_client::exit::{Code, Failure, print_json};
@@ -15,6 +15,7 @@ use regrow_client::target::Target;
 use regrow_model::Name;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
@@ -34,9 +35,9 @@ pub struct InitFromBackup {
 /// The output of `find-backup`.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Findings {
-    pub(super) backup: FoundBackup,
-    /// The nodes in that backup whose agents still respond.
-    pub(super) running: Vec<Name>,
+    pub(super) search: BackupSearch,
+    /// The nodes in those backups whose agents still respond.
+    pub(super) running: BTreeSet<Name>,
 }
 
 impl FindBackup {
@@ -45,37 +46,54 @@ impl FindBackup {
         let source: BackupSource = read_request()?;
         let data = target.data.clone().unwrap_or_else(|| SYSTEM_DATA.into());
         if Folder::found(&data).is_some() {
-            let hint =
-                "a restore needs new machines; to use this one, run `regrow down` there and move /var/lib/regrow away";
-            let refusal = || Failure::new(Code::Refused, format!("it is a node of a cluster\n  {hint}"));
-            let backup = restored::origin(&data)?.ok_or_else(refusal)?;
-            return print_json(&Findings { backup, running: Vec::new() });
+            let chosen = begun_backup(&data, &source)?;
+            let search = BackupSearch { chosen, newest: None, has_damage: false, expired_data: Vec::new() };
+            return print_json(&Findings { search, running: BTreeSet::new() });
         }
         regrow_agent::folder::open(&data)?;
-        let backup = source.find(&data).await?;
-        let running = running_nodes(&backup.manifest, &data).await?;
-        print_json(&Findings { backup, running })
+        let search = source.find(&data).await?;
+        let mut running = BTreeSet::new();
+        // The cluster can have other machines by now than at the time of an earlier backup.
+        for backup in std::iter::once(&search.chosen).chain(&search.newest) {
+            running.extend(running_nodes(&backup.manifest, &data).await?);
+        }
+        print_json(&Findings { search, running })
     }
 }
 
 impl InitFromBackup {
     pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
-        let (source, backup): (BackupSource, FoundBackup) = read_request()?;
+        let request: RestoreRequest = read_request()?;
         let machine = self.node.open(target)?;
         if Folder::found(&machine.data).is_some() {
             self.node.check_unchanged(&machine)?;
             return finish(&machine, false).await;
         }
-        if restored::origin(&machine.data)?.is_none() {
+        if Origin::of(&machine.data)?.is_none() {
             machine.check_unused().await?;
         }
         let settings = self.node.settings(&machine, None)?;
-        let files = RestoredFiles::unpack(&machine, &source, &backup).await?;
-        files.prepare(&source.target, &first_certificate(&settings)?).await?;
-        machine.commit(&settings, &files.master_keys()?, &files.hand_over(&backup)?).await?;
-        files.remove()?;
+        let files = RestoredFiles::unpack(&machine, &request).await?;
+        if let Err(failure) = files.prepare(&first_certificate(&settings)?).await {
+            machine.discard_staged()?;
+            return Err(failure);
+        }
+        machine.commit(&settings, &files.master_keys()?, &files.hand_over()?).await?;
         finish(&machine, true).await
     }
+}
+
+/// The backup of the restore that has made this machine a node, unless the user now asks for another.
+fn begun_backup(data: &Path, source: &BackupSource) -> Result<FoundBackup, Failure> {
+    let why = match Origin::of(data)? {
+        Some(Origin { target, backup }) if target == source.location.target && source.allows(backup.at) => {
+            return Ok(backup);
+        }
+        Some(Origin { target, backup }) => format!("it was restored from {target}, as of {}", backup.at.utc()),
+        None => "it is a node of a cluster".to_owned(),
+    };
+    let hint = "another restore needs bare machines: on each, run `regrow down`, move /var/lib/regrow and /var/lib/regrow-apps away, and reboot";
+    Err(Failure::new(Code::Refused, format!("{why}\n  {hint}")))
 }
 
 /// The error of the parser could quote a secret.

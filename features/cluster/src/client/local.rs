@@ -16,6 +16,8 @@ use regrow_sys::file;
 use std::fs::File;
 use std::path::{Path, PathBuf};
 
+/// The folder of `cluster restore`. It has a copy of the master key.
+pub(super) const RESTORING: &str = "restoring";
 /// The files of an earlier agent that would mislead the new one.
 const SET_ASIDE: [&str; 4] = ["store", "store.json", "agents", "keys"];
 
@@ -127,8 +129,10 @@ impl LocalMachine {
     }
 
     pub(crate) fn discard_staged(&self) -> Result<(), Failure> {
-        let path = self.staging.as_path();
-        file::if_exists(std::fs::remove_dir_all(path)).map(drop).map_err(cannot("remove", path))
+        for path in [self.staging.as_path(), &self.data.join(RESTORING)] {
+            file::if_exists(std::fs::remove_dir_all(path)).map_err(cannot("remove", path))?;
+        }
+        Ok(())
     }
 
     pub(crate) fn write_settings(&self, settings: &NodeSettings) -> Result<(), Failure> {

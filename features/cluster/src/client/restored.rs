@@ -2,7 +2,7 @@
 //!
 //! Nothing outside it changes until all is ready, so a wrong key or a damaged backup leaves the machine as it was.
 
-use super::local::{LocalMachine, cannot};
+use super::local::{LocalMachine, RESTORING, cannot};
 use regrow_agent::issued;
 use regrow_backup::cluster::{BackupSource, FoundBackup, KEYS, MASTER_KEY, STORE, UPLOADS};
 use regrow_client::exit::Failure;
@@ -11,38 +11,56 @@ use regrow_client::restored_store;
 use regrow_client::store_target::failed;
 use regrow_control::features::data_backup::recovery;
 use regrow_encryption::{Key as MasterKey, MasterKeySource, MasterKeys};
-use regrow_model::key::{AGENTS, Change, LEADER, ROOT};
-use regrow_model::{Key, Revision, View};
+use regrow_model::key::{AGENTS, Change, LEADER, ROOT, Record};
+use regrow_model::{Key, Name, Revision, View};
 use regrow_store::backup::Checksum;
 use regrow_store::{DeleteRangeRequest, Engine, PutRequest, RangeRequest, Store};
 use regrow_sys::file::{self, if_exists};
+use serde::{Deserialize, Serialize};
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
 /// It names the backup that the data folder's store comes from. From then on, that store is not in use by anybody else.
 const ORIGIN: &str = "restored-from.json";
 
+/// The cluster that the first machine is to found. It has secrets, so it has no `Debug`.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct RestoreRequest {
+    pub(crate) source: BackupSource,
+    pub(crate) backup: FoundBackup,
+    /// For a drill. With another name, it refuses the spec of the real cluster, and so the real target.
+    pub(crate) new_name: Option<Name>,
+}
+
 pub(crate) struct RestoredFiles<'a> {
     machine: &'a LocalMachine,
+    request: &'a RestoreRequest,
     folder: PathBuf,
 }
 
 /// The backup that a data folder was restored from, or was being restored from.
-pub(crate) fn origin(data: &Path) -> Result<Option<FoundBackup>, Failure> {
-    let path = data.join(ORIGIN);
-    let text = if_exists(fs::read(&path)).map_err(cannot("read", &path))?;
-    let parsed = text.map(|text| serde_json::from_slice(&text)).transpose();
-    parsed.map_err(Into::into).map_err(cannot("read", &path))
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Origin {
+    pub(crate) target: String,
+    pub(crate) backup: FoundBackup,
+}
+
+impl Origin {
+    pub(crate) fn of(data: &Path) -> Result<Option<Origin>, Failure> {
+        let path = data.join(ORIGIN);
+        let text = if_exists(fs::read(&path)).map_err(cannot("read", &path))?;
+        let parsed = text.map(|text| serde_json::from_slice(&text)).transpose();
+        parsed.map_err(Into::into).map_err(cannot("read", &path))
+    }
 }
 
 impl<'a> RestoredFiles<'a> {
     pub(crate) async fn unpack(
         machine: &'a LocalMachine,
-        source: &BackupSource,
-        backup: &FoundBackup,
+        request: &'a RestoreRequest,
     ) -> Result<RestoredFiles<'a>, Failure> {
-        let files = RestoredFiles { machine, folder: machine.data.join("restoring") };
-        source.unpack(&machine.data, backup, &files.folder).await?;
+        let files = RestoredFiles { machine, request, folder: machine.data.join(RESTORING) };
+        request.source.unpack(&machine.data, &request.backup, &files.folder).await?;
         Ok(files)
     }
 
@@ -52,7 +70,7 @@ impl<'a> RestoredFiles<'a> {
     }
 
     /// Creates the store, and the keys of the first node in the machine's staging folder.
-    pub(crate) async fn prepare(&self, target: &str, node: &CertificateRequest) -> Result<(), Failure> {
+    pub(crate) async fn prepare(&self, node: &CertificateRequest) -> Result<(), Failure> {
         let masters = self.own_master_keys().unwrap_or_else(|| self.machine.master_keys());
         let locked = |error: &dyn std::fmt::Display| {
             let hint =
@@ -66,7 +84,7 @@ impl<'a> RestoredFiles<'a> {
         if let Some(error) = restored_store::secrets_error(&engine, &masters).await.map_err(failed)? {
             return Err(locked(&error));
         }
-        forget_machines(&engine, target).await?;
+        forget_machines(&engine, self.request).await?;
         self.create_keys(node)?;
         issued::retire_nodes(&engine, &self.machine.staging).await.map_err(Failure::failed)?;
         engine.close();
@@ -74,19 +92,15 @@ impl<'a> RestoredFiles<'a> {
     }
 
     /// Notes their origin, and returns the folders that are to move into the data folder.
-    pub(crate) fn hand_over(&self, backup: &FoundBackup) -> Result<Vec<PathBuf>, Failure> {
+    pub(crate) fn hand_over(&self) -> Result<Vec<PathBuf>, Failure> {
         let synced = File::open(&self.folder).and_then(|folder| Ok(rustix::fs::syncfs(folder)?));
         synced.map_err(cannot("sync", &self.folder))?;
         let origin = self.machine.data.join(ORIGIN);
-        let text = serde_json::to_vec(backup).expect("a backup always serialises");
+        let note = Origin { target: self.request.source.location.target.clone(), backup: self.request.backup.clone() };
+        let text = serde_json::to_vec(&note).expect("texts always serialise");
         file::replace(&origin, &text, file::PRIVATE).map_err(cannot("write", &origin))?;
         let folders = [UPLOADS, "store"].map(|name| self.folder.join(name));
         Ok(folders.into_iter().filter(|folder| folder.exists()).collect())
-    }
-
-    /// The folder has a copy of the master key.
-    pub(crate) fn remove(self) -> Result<(), Failure> {
-        fs::remove_dir_all(&self.folder).map_err(cannot("remove", &self.folder))
     }
 
     fn own_master_keys(&self) -> Option<MasterKeys> {
@@ -98,7 +112,7 @@ impl<'a> RestoredFiles<'a> {
     fn create_keys(&self, node: &CertificateRequest) -> Result<(), Failure> {
         let old = Folder::at(self.folder.join(KEYS));
         let new = &self.machine.staging;
-        self.machine.discard_staged()?;
+        if_exists(fs::remove_dir_all(new.as_path())).map_err(cannot("remove", new.as_path()))?;
         new.create()?;
         if !old.path(CA_KEY).exists() {
             return keys::found(new, node).map(drop);
@@ -112,9 +126,12 @@ impl<'a> RestoredFiles<'a> {
     }
 }
 
-async fn forget_machines(engine: &Engine, target: &str) -> Result<(), Failure> {
+async fn forget_machines(engine: &Engine, request: &RestoreRequest) -> Result<(), Failure> {
     let (view, keys) = read_records(engine).await?;
-    for change in recovery::changes(view, keys, target) {
+    for mut change in recovery::changes(view, keys, &request.backup.manifest.cluster, &request.source.location) {
+        if let (Change::Put(Record::Cluster(cluster)), Some(name)) = (&mut change, &request.new_name) {
+            cluster.name = name.clone();
+        }
         let key = change.key().to_string();
         match change {
             Change::Put(record) => engine.put(PutRequest::new(key, record.to_json())).await.map(drop),

@@ -1,7 +1,7 @@
 //! The backups of the cluster itself, and the store that new machines get.
 
 use super::cluster::{ClusterStep, next_step};
-use super::recovery::{self, ClusterSummary};
+use super::recovery::{self, BackupLocation, ClusterSummary};
 use super::restore::{RestoreProgress, RestoreRequest};
 use super::schedule::Work;
 use super::tests::{DB, HOUR, MINUTE, advance, apply, command, home, of_group, request, running, runs, work};
@@ -63,12 +63,17 @@ fn backed_up(groups: &str) -> World {
     world
 }
 
+fn location(target: &str, variables: &[(&str, &str)]) -> BackupLocation {
+    let environment = variables.iter().map(|(name, value)| (format!("AWS_{name}"), (*value).to_owned()));
+    BackupLocation { target: target.to_owned(), environment: environment.collect() }
+}
+
 /// The world after `cluster restore` has rewritten its store, with new machines of the same names.
-fn on_new_machines(world: &mut World, target: &str) {
+fn on_new_machines(world: &mut World, location: &BackupLocation) {
     let nodes = world.view.nodes.clone();
     let slots = world.view.assignments.keys().flat_map(|id| [Key::Assignment(id.clone()), Key::Instance(id.clone())]);
     let keys = Vec::from_iter(slots.chain(nodes.keys().cloned().map(Key::Node)));
-    let changes = recovery::changes(world.view.clone(), keys, target);
+    let changes = recovery::changes(world.view.clone(), keys, &ClusterSummary::of(&world.view), location);
     world.commit(Recorded { changes, events: Vec::new() });
     assert!(world.view.nodes.is_empty() && world.view.assignments.is_empty());
     for (node, record) in nodes {
@@ -126,7 +131,7 @@ fn a_failure_is_reported_and_damage_starts_a_new_repository() {
 fn on_new_machines_data_waits_for_its_restore_and_is_restored_once() {
     let mut world = backed_up(&format!("{DB}, web: {{command: [v1]}}"));
     let node = home(&world, "db-0");
-    on_new_machines(&mut world, "/mnt/copy");
+    on_new_machines(&mut world, &location("/mnt/copy", &[]));
     assert!(runs(&world, "web-0") && !runs(&world, "db-0"));
     world.pass(HOUR * 3);
     let schedule = schedule::plan(&world.view, world.now);
@@ -151,10 +156,34 @@ fn on_new_machines_data_waits_for_its_restore_and_is_restored_once() {
 #[test]
 fn data_without_an_offsite_backup_is_named_and_a_user_can_give_up_the_rest() {
     let mut world = backed_up(&format!("{DB}, cache: {{command: [v1], data: [cache], backup: false}}"));
-    assert_eq!(ClusterSummary::of(&world.view).without_backup, [id("cache-0")].into());
-    on_new_machines(&mut world, "/mnt/nas");
+    let data = ClusterSummary::of(&world.view).data;
+    assert!(data[&id("cache-0")].backup.is_none() && data[&id("db-0")].backup.is_some());
+    on_new_machines(&mut world, &location("/mnt/nas", &[]));
     assert_eq!(listing(&world.view, &Selection::default(), world.now).awaiting_restore, [of_group("db").selection]);
     command(&mut world, Command::Data(id("db-0"), data::Request::Accept)).expect("it does not run");
     world.pass(MINUTE);
     assert!(runs(&world, "db-0"));
+}
+
+#[test]
+fn the_credentials_of_the_command_replace_those_for_another_server_or_login() {
+    let section = "backups: {to: 's3://bucket/prod', environment: {AWS_ACCESS_KEY_ID: old}}";
+    let same = [("ACCESS_KEY_ID", "old"), ("SECRET_ACCESS_KEY", "hunter2")];
+    let rotated = [("ACCESS_KEY_ID", "new"), ("SECRET_ACCESS_KEY", "hunter2")];
+    let elsewhere = [same[0], same[1], ("ENDPOINT_URL", "https://other.example.com")];
+    for (given, is_target, is_replaced) in [
+        (location("s3://bucket/prod", &same), true, false),
+        (location("s3://bucket/prod", &rotated), true, true),
+        (location("s3://bucket/prod", &elsewhere), false, true),
+        (location("/mnt/copy", &rotated), false, false),
+    ] {
+        let mut world = running(3, section, DB);
+        let summary = ClusterSummary::of(&world.view);
+        assert_eq!(given.is_target_of(&summary), is_target);
+        assert_eq!(given.new_secrets(&summary).len(), usize::from(is_replaced));
+        on_new_machines(&mut world, &given);
+        let stored = serde_json::json!(settings(&world.view).environment).to_string();
+        assert_eq!(stored.contains("backups-secret-access-key"), is_replaced, "{stored}");
+        assert!(!stored.contains("hunter2"));
+    }
 }

@@ -93,12 +93,14 @@ impl Destination {
 
     /// A new cluster in the place of a lost one. `authority`: the `ca.pem` of that one.
     pub(super) fn instead_of_lost(mut context: Context, authority: &str) -> Result<Destination, Failure> {
-        let own = parse_certificates(&context.folder.read_if_there(CA)?.unwrap_or_default());
-        let is_same = parse_certificates(authority).iter().any(|authority| own.contains(authority));
-        if !own.is_empty() && !is_same {
+        if context.folder.path(CA).exists() && !is_for(&context, authority) {
             let why =
                 format!("the context {} is for another cluster than the backup; nothing was changed", context.name);
-            return Err(Failure::new(Code::Refused, format!("{why}\n  add `--cluster NAME`, with a new name")));
+            let hint = match contexts_for(authority).first() {
+                Some(name) => format!("add `--cluster {name}`"),
+                None => "add `--cluster NAME`, with a new name".to_owned(),
+            };
+            return Err(Failure::new(Code::Refused, format!("{why}\n  {hint}")));
         }
         context.routes = Routes::default();
         let context = Some(context);
@@ -139,7 +141,7 @@ impl Destination {
                 context.announce();
                 let others = Context::names().unwrap_or_default().into_iter().filter(|name| *name != context.name);
                 let others = Vec::from_iter(others.map(|name| name.to_string())).join(", ");
-                if self.is_new() && !others.is_empty() {
+                if self.is_new() && !others.is_empty() && !context.folder.path(CA).exists() {
                     say(format!("This is a new cluster, beside yours: {others}."));
                 }
             }
@@ -161,9 +163,15 @@ impl Destination {
         context.save()
     }
 
-    /// Completes the context with a certificate for this user, and makes it the current one.
+    /// Completes the context, and makes it the current one.
     pub(super) async fn save(&self, nodes: &[&Candidate], target: &Target) -> Result<(), Failure> {
-        let Some(Context { name, folder, .. }) = &self.context else { return Ok(()) };
+        self.certify(nodes).await?;
+        self.make_current(target)
+    }
+
+    /// Completes the context with a certificate for this user.
+    pub(super) async fn certify(&self, nodes: &[&Candidate]) -> Result<(), Failure> {
+        let Some(Context { folder, .. }) = &self.context else { return Ok(()) };
         let (authority, _) = folder.certificate(CA)?;
         if let (Ok((_, own)), Some(node)) = (folder.certificate(CLIENT), nodes.first()) {
             let public: PublicAuthority = node.remote.client().get(AUTHORITY).await?;
@@ -185,6 +193,11 @@ impl Destination {
                 "None of these nodes has the authority's key, so the context has no certificate, and works through ssh.",
             );
         }
+        Ok(())
+    }
+
+    pub(super) fn make_current(&self, target: &Target) -> Result<(), Failure> {
+        let Some(Context { name, .. }) = &self.context else { return Ok(()) };
         // `--context` is for one command.
         if target.context.is_none() && Context::current()?.as_ref() != Some(name) {
             Context::set_current(name.as_str())?;
@@ -200,6 +213,18 @@ impl Destination {
         let own = parse_certificates(self.authority.as_deref().unwrap_or_default());
         parse_certificates(&machine.authority).iter().any(|authority| own.contains(authority))
     }
+}
+
+/// The saved contexts of the cluster with this `ca.pem`.
+pub(super) fn contexts_for(authority: &str) -> Vec<Name> {
+    let mut names = Context::names().unwrap_or_default();
+    names.retain(|name| Context::open(name).is_ok_and(|context| is_for(&context, authority)));
+    names
+}
+
+fn is_for(context: &Context, authority: &str) -> bool {
+    let own = parse_certificates(&context.folder.read_if_there(CA).ok().flatten().unwrap_or_default());
+    parse_certificates(authority).iter().any(|authority| own.contains(authority))
 }
 
 pub(super) fn choose_context(target: &Target, name: Option<&Name>) -> Result<Option<Context>, Failure> {

@@ -3,25 +3,26 @@
 use super::Candidate;
 use super::destination::Destination;
 use regrow_client::confirm::{ask_hidden, can_ask};
+use regrow_client::connection::Client;
 use regrow_client::exit::{Failure, say};
-use regrow_client::keys::Folder;
+use regrow_client::keys::{self, Folder};
+use regrow_sys::file::if_exists;
 use regrow_text::Secret;
 use std::path::Path;
 
 /// Its name in the folder of a context.
-pub(in super::super) const FILE: &str = "recovery.key";
+const FILE: &str = "recovery.key";
 const VARIABLE: &str = "REGROW_RECOVERY_KEY";
 const HEX_DIGITS: usize = 64;
 
-/// Saves the key of a new cluster in its context.
+/// Saves the cluster's key in its context, and says so.
 pub(super) async fn hand_over(nodes: &[&Candidate], destination: &Destination) -> Result<(), Failure> {
     let Some(folder) = destination.context_folder() else { return Ok(()) };
     for node in nodes {
         if node.remote.is_worker().await? {
             continue;
         }
-        let key = regrow_backup::cli::recovery_key(&node.remote.client()).await?;
-        save(folder, &key)?;
+        save(folder, &node.remote.client()).await?;
         say(format!(
             "The recovery key is in {}. Keep a copy in a safe place.\n\
              With it and `backups.to`, `regrow cluster restore` rebuilds the cluster after the loss of all nodes.",
@@ -32,8 +33,23 @@ pub(super) async fn hand_over(nodes: &[&Candidate], destination: &Destination) -
     Ok(())
 }
 
-pub(super) fn save(context: &Folder, key: &str) -> Result<(), Failure> {
+pub(super) async fn save(context: &Folder, cluster: &Client) -> Result<(), Failure> {
+    let key = regrow_backup::cli::recovery_key(cluster).await?;
+    if context.read_if_there(FILE)?.is_some_and(|known| known.trim() != key) {
+        set_aside(context)?;
+    }
     context.write(FILE, &format!("{key}\n"))
+}
+
+/// Moves a context's key out of its folder. It may be the only copy of the key of a lost cluster.
+pub(in super::super) fn set_aside(context: &Folder) -> Result<(), Failure> {
+    let key = context.path(FILE);
+    let mut kept = context.as_path().as_os_str().to_owned();
+    kept.push(format!("-recovery-{}.key", keys::now()));
+    let moved = if_exists(std::fs::rename(&key, &kept));
+    let moved = moved.map_err(|error| Failure::failed(format!("cannot move {}: {error}", key.display())))?;
+    moved.inspect(|()| say(format!("The context's earlier recovery key is kept in {}.", kept.display())));
+    Ok(())
 }
 
 /// From a file, else the variable, else the context, else the terminal.
@@ -47,7 +63,10 @@ pub(super) async fn read(file: Option<&Path>, context: &Folder) -> Result<String
         }
         (Some(file), _) => Secret::read(file).map_err(Failure::usage)?,
         (None, Ok(text)) if !text.is_empty() => Secret::new(text),
-        (None, _) if saved.exists() => Secret::read(&saved).map_err(Failure::usage)?,
+        (None, _) if saved.exists() => {
+            say(format!("Using the recovery key in {}", saved.display()));
+            Secret::read(&saved).map_err(Failure::usage)?
+        }
         (None, _) if can_ask() => ask_hidden("Recovery key").await?,
         (None, _) => {
             return Err(Failure::usage(format!(

@@ -6,11 +6,11 @@ use crate::cli::machines::named;
 use crate::cli::waiting::{not_yet, retry};
 use crate::client::package::Package;
 use crate::client::remote::AT_ONCE;
+use crate::client::restored::RestoreRequest;
 use crate::client::scripts::{PACKAGES, SERVICE};
 use crate::decide::plan::Entry;
 use crate::wire::{CreatedToken, REACH, TOKENS, TokenRequest};
 use futures_util::future::join_all;
-use regrow_backup::cluster::{BackupSource, FoundBackup};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, say};
 use regrow_control::status::Status;
@@ -27,7 +27,7 @@ const CLUSTER_MAX: Duration = Duration::from_secs(30);
 #[derive(Clone, Copy)]
 pub(super) enum FirstStore<'a> {
     Empty,
-    Restored(&'a BackupSource, &'a FoundBackup),
+    Restored(&'a RestoreRequest),
 }
 
 struct Setup<'a> {
@@ -131,8 +131,8 @@ impl Setup<'_> {
     async fn found(&self, candidate: &Candidate) -> Result<(), Failure> {
         let (activity, verb, input) = match self.first_store {
             FirstStore::Empty => ("founding the cluster", "init", String::new()),
-            FirstStore::Restored(source, backup) => {
-                let request = serde_json::json!((source, backup)).to_string();
+            FirstStore::Restored(request) => {
+                let request = serde_json::json!(request).to_string();
                 ("restoring the store, the keys and the releases", "init-from-backup", request)
             }
         };

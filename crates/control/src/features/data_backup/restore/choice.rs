@@ -22,7 +22,10 @@ pub enum BackupChoice {
 pub(in super::super) type FoundBackup<'a> = (&'a Repository, &'a DataBackup);
 
 impl BackupChoice {
-    pub(super) fn among<'a>(&self, backups: impl IntoIterator<Item = FoundBackup<'a>>) -> Option<FoundBackup<'a>> {
+    pub(in super::super) fn among<'a>(
+        &self,
+        backups: impl IntoIterator<Item = FoundBackup<'a>>,
+    ) -> Option<FoundBackup<'a>> {
         let fitting = backups.into_iter().filter(|(_, backup)| {
             let is_usable = backup.integrity() != Some(Integrity::Damaged);
             match self {
@@ -63,7 +66,7 @@ pub(in super::super) fn newest_usable<'a>(view: &'a View, slot: &DataSlot) -> Op
 }
 
 /// The backups with a slot's data: its own, those from before a rename, and those of a slot that shares the data.
-pub(super) fn candidates<'a>(view: &'a View, slot: &DataSlot) -> Vec<FoundBackup<'a>> {
+pub(in super::super) fn candidates<'a>(view: &'a View, slot: &DataSlot) -> Vec<FoundBackup<'a>> {
     let mut found = Vec::new();
     for (id, catalog) in &view.data_backups {
         let is_same_slot = *id == slot.id || id.slot == slot.id.slot && !view.groups.contains_key(&id.group);

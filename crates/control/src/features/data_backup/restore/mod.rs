@@ -13,8 +13,8 @@ mod progress;
 mod target;
 
 pub use automatic::due_restore;
-pub(super) use choice::newest_usable;
 pub use choice::{BackupChoice, downloads};
+pub(super) use choice::{candidates, newest_usable};
 pub(super) use moves::start_move;
 pub use moves::{MovePlan, MoveRequest, MoveSource, PlannedMove, plan_move, source_of};
 pub use plan::{RestorePlan, RestoreRequest, plan};

@@ -3,6 +3,9 @@
 //! The first machine finds the backup, and founds the cluster on it. The others join, and then the cluster restores the data.
 //! Each step can be repeated: the machines know whether they are nodes, and the store knows which data is still missing.
 
+mod guard;
+mod report;
+
 use super::destination::{Destination, choose_context};
 use super::setup::{self, FirstStore};
 use super::{Candidate, NodeRequest, Role, UNFINISHED, network, parse_machines, plan, recovery_key, redundancy, show};
@@ -11,24 +14,24 @@ use crate::cli::machines::{MachineFlags, combined, named};
 use crate::cli::waiting::{not_yet, retry};
 use crate::client::package::Package;
 use crate::client::remote::RemoteMachine;
+use crate::client::restored::RestoreRequest;
 use crate::client::scripts::PACKAGES;
 use crate::decide::plan::Planner;
 use crate::decide::succession::{self, Successor};
 use clap::Args;
 use ipnet::IpNet;
 use regrow_backup::cli::{parse_time, restore_awaited};
-use regrow_backup::cluster::{BackupSource, FoundBackup};
+use regrow_backup::cluster::BackupSource;
 use regrow_client::connection::Client;
 use regrow_client::context::Context;
 use regrow_client::exit::{Code, Failure, plain, print, say};
-use regrow_client::format::between;
 use regrow_client::ssh::Ssh;
 use regrow_client::target::Target;
-use regrow_control::features::data_backup::recovery::ClusterSummary;
+use regrow_control::features::data_backup::recovery::{BackupLocation, ClusterSummary};
 use regrow_control::status::{Overall, Status};
-use regrow_model::backup::short_id;
 use regrow_model::spec::BackupTarget;
 use regrow_model::{Name, Time};
+use regrow_node::clock::now;
 use regrow_text::counted;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -40,8 +43,8 @@ const S3_VARIABLES: [&str; 5] =
 /// Rebuild a lost cluster on bare machines, from its off-site backups
 ///
 /// It restores the store, the keys, the certificates, the releases and the data. The machines
-/// get the names and the tags of the lost nodes. To show its plan, it installs Regrow on the
-/// first machine, and reads the backup there.
+/// get the names and the tags of the lost nodes. To show its plan, it installs Regrow and its
+/// packages on the first machine, and reads the backup there.
 ///
 /// For S3, set AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and the other variables of
 /// `backups.environment` in this shell. After an interruption or a failure, run the same
@@ -90,41 +93,76 @@ impl Restore {
         let source = self.source(&context).await?;
         let package = Package::open(self.flags.package.as_deref())?;
         let remotes = self.open(&requests).await?;
-        let Some(Findings { backup, running }) = self.find_backup(&remotes, &source, &package).await? else {
+        let Some(findings) = self.find_backup(&remotes, &source, &package).await? else {
             say("The machines are reachable. A dry run installs nothing, so it has not read the backup.");
             return Ok(());
         };
-        check_lost(&running, &backup, &source, &context)?;
+        let backup = &findings.search.chosen;
+        let cluster = &backup.manifest.cluster;
         let destination = if remotes.iter().any(is_node) {
             Destination::find(target, Some(&context.name), &Vec::from_iter(&remotes)).await?
         } else {
-            Destination::instead_of_lost(context.clone(), &backup.manifest.authority)?
+            let destination = Destination::instead_of_lost(context.clone(), &backup.manifest.authority)?;
+            guard::check_lost(&findings, &source.location, &context).await?;
+            destination
         };
 
-        let machines = as_successors(requests, remotes, &backup.manifest.cluster);
-        let (candidates, failures) = plan(machines, self.network, &destination, &package);
+        let (candidates, failures) =
+            plan(as_successors(requests, remotes, cluster), self.network, &destination, &package);
         combined("not all machines can become nodes, so nothing was restored", &failures)?;
-        print(&described(&backup, &source))?;
+        print(&report::backups(&findings.search, &source.location, now()))?;
         show(&candidates, &destination, "restores the store")?;
-        warnings(&backup, &source, &candidates).iter().for_each(|warning| say(format!("Warning: {}", plain(warning))));
+        let is_drill = guard::is_drill(&findings, &source.location, &context);
+        let mut warnings = report::warnings(&findings.search, &candidates);
+        if is_drill {
+            warnings.push(report::drill(&context.name));
+        } else {
+            warnings.extend(report::changed_settings(cluster, &source.location));
+        }
+        warnings.iter().for_each(|warning| say(format!("Warning: {}", plain(warning))));
         if self.flags.dry_run {
             return Ok(());
         }
         self.flags.confirm().await?;
 
+        let request = RestoreRequest { source, backup: backup.clone(), new_name: is_drill.then_some(context.name) };
         destination.forget_lost_nodes()?;
         let (nodes, mut failures) =
-            setup::all(&candidates, &destination, &package, FirstStore::Restored(&source, &backup)).await;
+            setup::all(&candidates, &destination, &package, FirstStore::Restored(&request)).await;
         if !nodes.is_empty() {
-            failures.extend(destination.save(&nodes, target).await.err());
-            failures.extend(recovery_key::save(&context.folder, &source.key).err());
+            failures.extend(destination.certify(&nodes).await.err());
+        }
+        if !nodes.is_empty() && !is_drill {
+            failures.extend(destination.make_current(target).err());
         }
         // The data of a machine that is missing would go to another node.
         combined(UNFINISHED, &failures)?;
-        redundancy::ensure(&nodes, &destination).await?;
-        self.start_apps(&nodes[0].remote.client()).await?;
-        say(closing_words(&backup.manifest.cluster, &nodes));
-        Ok(())
+        recovery_key::save(&context.folder, &nodes[0].remote.client()).await?;
+        self.finish(&request, &nodes, &destination).await
+    }
+
+    /// The apps start also if the store cannot be replicated.
+    async fn finish(
+        &self,
+        request: &RestoreRequest,
+        nodes: &[&Candidate],
+        destination: &Destination,
+    ) -> Result<(), Failure> {
+        let cluster = &request.backup.manifest.cluster;
+        let first = &nodes[0].remote;
+        for (name, value) in request.source.location.new_secrets(cluster) {
+            first.regrow(&format!("secret set {name}"), value).await?;
+        }
+        let client = first.client();
+        network::until_connected(&client).await?;
+        let mut failures = restore_awaited(&client).await?;
+        let is_restored = failures.is_empty();
+        failures.extend(redundancy::ensure(nodes, destination).await.err());
+        if is_restored {
+            self.until_healthy(&client, cluster).await?;
+            say(report::success(cluster, nodes));
+        }
+        combined(UNFINISHED, &failures)
     }
 
     async fn source(&self, context: &Context) -> Result<BackupSource, Failure> {
@@ -134,8 +172,7 @@ impl Restore {
         }
         let variables = S3_VARIABLES.into_iter().filter_map(|name| Some((name.to_owned(), std::env::var(name).ok()?)));
         Ok(BackupSource {
-            target,
-            environment: variables.collect(),
+            location: BackupLocation { target, environment: variables.collect() },
             key: recovery_key::read(self.key_file.as_deref(), &context.folder).await?,
             mirror: self.mirror.clone(),
             at: self.at,
@@ -199,21 +236,25 @@ impl Restore {
         if plan.installs {
             first.install(package).await.map_err(at_first)?;
         }
-        say(format!("Reading the backups at {}", source.target));
+        say(format!("Reading the backups at {}", source.location.target));
         ask_for_backup(first, source).await.map(Some)
     }
 
-    async fn start_apps(&self, client: &Client) -> Result<(), Failure> {
-        network::until_connected(client).await?;
-        combined(UNFINISHED, &restore_awaited(client).await?)?;
+    /// A group whose data had no backup waits for the user.
+    async fn until_healthy(&self, client: &Client, cluster: &ClusterSummary) -> Result<(), Failure> {
+        let without_backup = cluster.data.iter().filter(|(_, data)| data.backup.is_none());
+        let excused = Vec::from_iter(without_backup.map(|(slot, _)| &slot.group));
         let is_healthy = async || {
             let status: Status = client.get("/api/status").await?;
-            if matches!(status.health, Overall::Healthy | Overall::Empty) {
+            let lacking = status.groups.iter().filter(|group| group.healthy < group.size as usize);
+            let (waiting, starting): (Vec<_>, Vec<_>) =
+                lacking.map(|group| &group.name).partition(|name| excused.contains(name));
+            if matches!(status.health, Overall::Healthy | Overall::Empty) || starting.is_empty() && !waiting.is_empty()
+            {
                 return Ok(());
             }
-            let lacking = status.groups.iter().filter(|group| group.healthy < group.size as usize);
-            let names = String::from_iter(lacking.map(|group| format!(" group/{}", group.name)));
-            Err(not_yet(format!("not all is healthy yet{}{names}", if names.is_empty() { "" } else { ":" })))
+            let names = String::from_iter(starting.iter().map(|name| format!(", group/{name}")));
+            Err(not_yet(format!("not yet healthy: the cluster{names}")))
         };
         retry(self.wait, is_healthy).await.map_err(|failure| {
             let hint = "the cluster and its data are restored, and `regrow status` says what is missing";
@@ -230,29 +271,6 @@ async fn ask_for_backup(remote: &RemoteMachine, source: &BackupSource) -> Result
     let output = remote.regrow("node find-backup", &serde_json::json!(source).to_string()).await;
     let findings = output.and_then(|output| serde_json::from_str(&output).map_err(Failure::failed));
     findings.map_err(|failure| named(&remote.login.host, failure))
-}
-
-/// Two clusters at one target would delete each other's backups. A copy of the target is safe, under a new context.
-fn check_lost(running: &[Name], backup: &FoundBackup, source: &BackupSource, context: &Context) -> Result<(), Failure> {
-    if running.is_empty() {
-        return Ok(());
-    }
-    let hint = if is_same_target(backup, source) {
-        "if the cluster is beyond repair, turn these nodes off; `regrow store recover` repairs it from one control node"
-    } else if !context.routes.logins.is_empty() || !context.routes.agents.is_empty() {
-        "for a second cluster from a copy of the backups, add `--cluster NAME`, with a new name"
-    } else {
-        return Ok(());
-    };
-    let nodes = Vec::from_iter(running.iter().map(Name::as_str)).join(", ");
-    Err(Failure::new(
-        Code::Refused,
-        format!("the cluster of this backup still runs on {nodes}, so nothing was restored\n  {hint}"),
-    ))
-}
-
-fn is_same_target(backup: &FoundBackup, source: &BackupSource) -> bool {
-    backup.manifest.cluster.target.trim_end_matches('/') == source.target
 }
 
 /// Gives the machines the names, roles and tags of the lost nodes. Control nodes come first.
@@ -277,51 +295,4 @@ fn as_successors(
     let mut machines = Vec::from_iter(requests.into_iter().zip(remotes.into_iter().map(Ok)));
     machines.sort_by_key(|(request, _)| request.role != Some(Role::Control));
     machines
-}
-
-fn described(backup: &FoundBackup, source: &BackupSource) -> String {
-    let age = between(backup.at, regrow_node::clock::now());
-    let id = short_id(&backup.id);
-    format!(
-        "The backup {id} at {} is of {}, {age} ago. All later changes are missing.\n",
-        source.target,
-        backup.at.utc()
-    )
-}
-
-fn warnings(backup: &FoundBackup, source: &BackupSource, candidates: &[Candidate]) -> Vec<String> {
-    let cluster = &backup.manifest.cluster;
-    let mut warnings = Vec::new();
-    for id in &cluster.without_backup {
-        warnings.push(format!("{id} has no backup there, and waits until you run `regrow data accept {id}`."));
-    }
-    let is_replaced = |name: &&Name| candidates.iter().any(|candidate| candidate.plan.node == **name);
-    let left_out = Vec::from_iter(cluster.nodes.keys().filter(|name| !is_replaced(name)).map(Name::as_str));
-    if !left_out.is_empty() {
-        let names = left_out.join(", ");
-        warnings
-            .push(format!("no machine replaces {names}. Data from there goes to other nodes, within its `placement`."));
-    }
-    if !backup.manifest.authority.is_empty() && !backup.manifest.has_authority_key {
-        warnings
-            .push("the backup lacks the key of the certificate authority, so the cluster gets a new one.".to_owned());
-    }
-    if !is_same_target(backup, source) {
-        warnings.push(format!(
-            "`backups.to` changes from {} to {}; write that in your spec too.",
-            cluster.target, source.target
-        ));
-    }
-    warnings
-}
-
-fn closing_words(cluster: &ClusterSummary, nodes: &[&Candidate]) -> String {
-    let mut text =
-        format!("The cluster is restored on {}, and its instances are healthy.", counted(nodes.len(), "node"));
-    if !cluster.domains.is_empty() {
-        let domains = Vec::from_iter(cluster.domains.iter().map(|domain| plain(domain))).join(", ");
-        let addresses = Vec::from_iter(nodes.iter().map(|node| node.plan.address.to_string())).join(", ");
-        text += &format!("\nPoint the DNS records of {domains} to the new machines: {addresses}");
-    }
-    text
 }
