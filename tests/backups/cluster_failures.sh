@@ -83,7 +83,8 @@ killed_at() { # TEXT
 }
 killed_at 'restoring the store'
 killed_at 'n3: ready'
-killed_at 'shop-web-0 gets the backup'
+# The run before may have begun shop's restore already, but blog's fails each time.
+killed_at 'blog-web-0 gets the backup'
 has 'not all is done.*cannot restore blog' exits 1 "${restore[@]}"
 has 'its data is not restored yet; `regrow backup restore --app blog --lost`' regrow explain group/blog-web
 has 'not restored yet' exits 3 regrow backup now --app blog
