@@ -96,7 +96,7 @@ bench)
         openssh-client openssh-server openssl procps pssh python3 python3-rq redis-server rsync runit serf time wireguard-go wireguard-tools wrk
     )
     for_docker
-    extras=("consul conda consul" "nomad conda nomad" "opensearch conda opensearch=3" "traefik conda traefik")
+    extras=("consul conda consul" "nomad conda nomad" "opensearch conda opensearch=3" "restic conda restic=0.18" "traefik conda traefik")
     packages+=(postgresql python3-pip)
     for_builds
     ;;
