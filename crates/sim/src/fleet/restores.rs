@@ -8,8 +8,8 @@ use crate::volumes::Volume;
 use regrow_control::features::data_backup::restore::{
     self, MoveRequest, MoveSource, RestoreProgress, RestoreRequest, RestoreWork,
 };
-use regrow_control::features::data_backup::schedule::{self, DueStep, Work};
-use regrow_control::features::data_backup::{DataSlot, Request, Selection, StepReport, StepResult};
+use regrow_control::features::data_backup::schedule::{self, DueStep};
+use regrow_control::features::data_backup::{DataSlot, Request, Selection, StepReport, StepResult, Work};
 use regrow_control::reconcile::Command;
 use regrow_model::backup::{BackupContent, DataBackup, Integrity, Restore, RestorePart, RestorePhase, Verification};
 use regrow_model::{CauseId, InstanceId, Name, Revision};

@@ -6,8 +6,7 @@ use crate::error::OrderError;
 use crate::order::{Operation, Order, Outcome};
 use regrow_agent::Agent;
 use regrow_control::features::data_backup::cluster::ClusterStep;
-use regrow_control::features::data_backup::schedule::Work;
-use regrow_control::features::data_backup::{Request, StepResult};
+use regrow_control::features::data_backup::{Request, StepResult, Work};
 use regrow_model::backup::{DataBackup, Integrity, Verification};
 use regrow_node::clock::now;
 

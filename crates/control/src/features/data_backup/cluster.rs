@@ -4,8 +4,8 @@
 
 use super::catalog::{CatalogUpdate, StepResult};
 use super::repository;
-use super::schedule::{PRUNE_INTERVAL_MAX, Work, retry_at, verification_due};
 use super::slot::{self, responds};
+use super::work::{Work, prune_interval, retry_at, verification_due};
 use crate::apply::cluster::cluster_ref;
 use regrow_model::backup::{BackupCatalog, BackupPlace, BackupStep, ClusterBackups, RepositoryAddress};
 use regrow_model::event::Draft;
@@ -127,7 +127,7 @@ impl ClusterPlanner<'_> {
         let regular = match expired.len() {
             0 => return None,
             EXPIRED_MAX.. => self.known.catalog.pruned_at,
-            _ => self.known.catalog.pruned_at.after(self.settings.verify_every.0.min(PRUNE_INTERVAL_MAX)),
+            _ => self.known.catalog.pruned_at.after(prune_interval(&self.settings)),
         };
         self.step(self.repository.clone(), Work::Prune(expired.clone()), Some(regular))
     }

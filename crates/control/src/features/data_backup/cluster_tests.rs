@@ -3,7 +3,6 @@
 use super::cluster::{ClusterStep, next_step};
 use super::recovery::{self, BackupLocation, ClusterSummary};
 use super::restore::{RestoreProgress, RestoreRequest};
-use super::schedule::Work;
 use super::tests::{DB, HOUR, MINUTE, advance, apply, command, home, of_group, request, running, runs, work};
 use super::*;
 use crate::features::data;

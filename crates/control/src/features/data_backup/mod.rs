@@ -26,6 +26,7 @@ mod status;
 mod stop;
 #[cfg(test)]
 mod tests;
+mod work;
 
 pub use catalog::{StepReport, StepResult, TemporarySnapshot};
 pub use error::BackupError;
@@ -36,3 +37,4 @@ pub use slot::{DataSlot, DataSource, Selection, settings};
 pub use status::{BackupListing, BackupState, DataBackupStatus, is_failing, listing};
 pub(crate) use status::{cluster_state, explained, restore_hint, statuses};
 pub use stop::StopProgress;
+pub use work::Work;

@@ -1,9 +1,9 @@
 //! The step that is due for each slot.
 
 use super::slot::{self, DataSlot, is_gone, responds};
+use super::work::{Work, prune_interval, retry_at, verification_due};
 use super::{repository, restore, status};
 use crate::features::span;
-use regrow_backoff::Backoff;
 use regrow_model::backup::{BackupCatalog, BackupPlace, BackupStep, DataBackup, Repository, RepositoryAddress};
 use regrow_model::spec::Backups;
 use regrow_model::{Name, Revision, Time, View};
@@ -13,8 +13,6 @@ use std::time::Duration;
 const FIRST_DELAY: Duration = Duration::from_secs(600);
 /// A backup is late when two are missing, and so much more time has passed.
 const LATE_MARGIN: Duration = Duration::from_secs(600);
-pub(super) const PRUNE_INTERVAL_MAX: Duration = Duration::from_secs(86_400);
-const RETRY: Backoff = Backoff::secs(60, 3_600);
 
 /// The work of all slots.
 #[derive(Debug, Default)]
@@ -40,20 +38,6 @@ pub struct DueStep {
     pub request: Option<Revision>,
     /// When it is due.
     pub at: Time,
-}
-
-/// The details of a [`BackupStep`].
-#[derive(Clone, Debug, PartialEq)]
-pub enum Work {
-    /// A backup of the slot's sources.
-    Take {
-        /// The repository's newest backup. `None`: the repository may have to be created.
-        parent: Option<String>,
-    },
-    /// A test restore of this backup.
-    Verify(DataBackup),
-    /// The deletion of these snapshots.
-    Prune(Vec<String>),
 }
 
 struct SlotPlanner<'a> {
@@ -86,32 +70,6 @@ pub fn plan(view: &View, now: Time) -> Schedule {
     schedule
 }
 
-/// When a step that has failed is repeated.
-pub(super) fn retry_at(
-    view: &View,
-    catalog: &BackupCatalog,
-    newest: Option<&DataBackup>,
-    step: BackupStep,
-) -> Option<Time> {
-    let failure = catalog.failures.get(&step)?;
-    if step == BackupStep::Verify && newest.is_some_and(|newest| newest.verification.is_some()) {
-        // The same backup would have the same result.
-        return None;
-    }
-    // Other settings may be what was missing.
-    let applied_at = view.cluster.as_ref().map(|cluster| cluster.at).filter(|at| *at > failure.at);
-    let pause = RETRY.after(failure.count).min(slot::settings(view).every.0);
-    Some(applied_at.unwrap_or(failure.at.after(pause)))
-}
-
-/// When the next test restore in a repository is due. `None`: it is damaged or empty.
-pub(super) fn verification_due(repository: &Repository, settings: &Backups) -> Option<Time> {
-    let newest = repository.backups.last().filter(|_| !repository.is_damaged)?;
-    let verifications = repository.backups.iter().filter_map(|backup| backup.verification);
-    let last = verifications.map(|verification| verification.at).max();
-    Some(last.map_or(newest.at, |last| last.after(settings.verify_every.0)))
-}
-
 impl DueStep {
     /// The node that runs restic.
     pub fn node(&self) -> &Name {
@@ -126,17 +84,6 @@ impl DueStep {
     /// The control node that creates, verifies and prunes the repository.
     pub fn maintainer(&self) -> &Name {
         self.repository.maintainer(&self.slot.node)
-    }
-}
-
-impl Work {
-    /// Its kind.
-    pub fn step(&self) -> BackupStep {
-        match self {
-            Work::Take { .. } => BackupStep::Take,
-            Work::Verify(_) => BackupStep::Verify,
-            Work::Prune(_) => BackupStep::Prune,
-        }
     }
 }
 
@@ -167,8 +114,8 @@ impl SlotPlanner<'_> {
         // An earlier repository comes first, because the current one always has more.
         let repository = self.catalog.repositories.iter().find(needs_pruning)?;
         // A repository without backups has only the snapshots of a move.
-        let interval = if repository.backups.is_empty() { Duration::ZERO } else { self.settings.verify_every.0 };
-        let regular = self.catalog.pruned_at.after(interval.min(PRUNE_INTERVAL_MAX));
+        let interval = if repository.backups.is_empty() { Duration::ZERO } else { prune_interval(self.settings) };
+        let regular = self.catalog.pruned_at.after(interval);
         self.step(repository.address.clone(), Work::Prune(repository.expired.clone()), Some(regular))
     }
 

@@ -1,7 +1,7 @@
 //! The schedule, the backups that stay, and the phases of a restore.
 
 use super::restore::{BackupChoice, MoveRequest, MoveSource, RestoreProgress, RestoreRequest, RestoreWork, next_work};
-use super::schedule::{DueStep, Work};
+use super::schedule::DueStep;
 use super::*;
 use crate::apply::{self, OrderError};
 use crate::reconcile::Command;
