@@ -1,7 +1,7 @@
 //! The files of one repository, in the layout of restic's local backend. Source: restic's "References", "Repository Layout".
 
 use crate::client::folder::create_private;
-use crate::client::room::Reserve;
+use crate::client::room::DiskReserve;
 use axum::body::Body;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
@@ -160,7 +160,7 @@ impl RepositoryFiles {
         }
         let uploads = self.folder.join(UPLOADS);
         // The other files are small, and deleting backups needs them.
-        let reserve = if file.kind == FileKind::Data { Reserve::Storage } else { Reserve::Working };
+        let reserve = if file.kind == FileKind::Data { DiskReserve::Storage } else { DiskReserve::Working };
         let (upload, temporary) = blocking(move || Ok(tempfile::NamedTempFile::new_in(uploads)?.into_parts())).await?;
         let mut upload = tokio::fs::File::from_std(upload);
         let mut hash = Context::new(&SHA256);

@@ -2,7 +2,7 @@
 
 use super::folder::{BackupFolder, Scratch};
 use super::install::{self, PROXY_VARIABLES};
-use super::room::Reserve;
+use super::room::DiskReserve;
 use crate::error::{OrderError, cannot};
 use crate::order::{REPOSITORIES, RepositoryAccess, RepositoryServer};
 use regrow_agent::Agent;
@@ -56,7 +56,7 @@ pub(crate) struct Restic {
     /// The values that no message may have.
     secrets: Vec<String>,
     /// restic is stopped when one of these folders has less room.
-    watched: Vec<(PathBuf, Reserve)>,
+    watched: Vec<(PathBuf, DiskReserve)>,
     /// The target's folder, which must exist.
     target: Option<PathBuf>,
     /// restic goes on after a damaged file, if it can.
@@ -64,7 +64,7 @@ pub(crate) struct Restic {
 }
 
 /// A run that has done its work.
-pub(crate) struct Finished {
+pub(crate) struct ResticOutput {
     /// With `--json`, its summary.
     pub(crate) last_line: String,
     /// Files were removed or replaced before a backup could read them.
@@ -93,7 +93,7 @@ impl Restic {
             flags: vec![format!("--cache-dir={}", folder.cache().display()), "--cleanup-cache".to_owned()],
             environment: BTreeMap::new(),
             secrets: vec![access.password.clone()],
-            watched: vec![(scratch.path().to_owned(), Reserve::Working)],
+            watched: vec![(scratch.path().to_owned(), DiskReserve::Working)],
             target: None,
             skips_damage: false,
         };
@@ -124,7 +124,7 @@ impl Restic {
         command
     }
 
-    pub(crate) fn watch(&mut self, folder: &Path, reserve: Reserve) {
+    pub(crate) fn watch(&mut self, folder: &Path, reserve: DiskReserve) {
         self.watched.push((folder.to_owned(), reserve));
     }
 
@@ -139,7 +139,7 @@ impl Restic {
     }
 
     /// Blocks until it has ended. A lock of a restic that has failed is removed.
-    pub(crate) fn run(&self, command: &mut Command) -> Result<Finished, OrderError> {
+    pub(crate) fn run(&self, command: &mut Command) -> Result<ResticOutput, OrderError> {
         match self.run_once(command.stdout(Stdio::piped())) {
             Err(OrderError::Locked) => {
                 self.run_without_output(&mut self.command(["unlock"]))?;
@@ -154,7 +154,7 @@ impl Restic {
         self.run_once(command.stdout(Stdio::null())).map(drop)
     }
 
-    fn run_once(&self, command: &mut Command) -> Result<Finished, OrderError> {
+    fn run_once(&self, command: &mut Command) -> Result<ResticOutput, OrderError> {
         if let Some(target) = self.target.as_ref().filter(|target| !target.is_dir()) {
             return Err(OrderError::TargetMissing(target.display().to_string()));
         }
@@ -175,7 +175,7 @@ impl Restic {
             Some(_) | None if has_skipped_damage => return Err(OrderError::Damaged(errors)),
             Some(_) | None => return Err(failure(errors)),
         };
-        Ok(Finished {
+        Ok(ResticOutput {
             last_line: last_line.join().ok().flatten().unwrap_or_default(),
             has_missed_files,
             has_skipped_damage,
@@ -248,7 +248,7 @@ impl Restic {
             }
             Some(BackupTarget::Folder(folder)) => {
                 self.target = Some(folder.into());
-                self.watch(folder.as_ref(), Reserve::Storage);
+                self.watch(folder.as_ref(), DiskReserve::Storage);
                 Ok(format!("local:{folder}/{name}"))
             }
             None => Err(OrderError::Agent(format!("this agent does not know the target {target}; upgrade it"))),

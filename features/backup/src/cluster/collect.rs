@@ -1,6 +1,6 @@
 //! Collects the files for a backup of the cluster, on a control node.
 
-use super::layout::{CLUSTER, KEYS, MANIFEST, MASTER_KEY, Manifest, STORE, UPLOADS};
+use super::layout::{CLUSTER, ClusterManifest, KEYS, MANIFEST, MASTER_KEY, STORE, UPLOADS};
 use crate::client::folder::{BackupFolder, Scratch, create_private};
 use crate::error::{OrderError, cannot};
 use crate::order::DataPaths;
@@ -79,7 +79,7 @@ fn copy_master_keys(masters: &MasterKeys, top: &Path) -> Result<(), OrderError> 
 
 fn write_manifest(keys: &Folder, cluster: ClusterSummary, top: &Path) -> Result<(), OrderError> {
     let authority = keys.read_if_there(CA).map_err(|failure| OrderError::Agent(failure.message))?;
-    let manifest = Manifest {
+    let manifest = ClusterManifest {
         version: env!("CARGO_PKG_VERSION").to_owned(),
         authority: authority.unwrap_or_default(),
         has_authority_key: keys.path(CA_KEY).exists(),

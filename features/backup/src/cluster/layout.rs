@@ -18,7 +18,7 @@ pub const UPLOADS: &str = "uploads";
 /// The description of a backup. It has no secret.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Manifest {
+pub struct ClusterManifest {
     /// The version of Regrow that has made it.
     pub version: String,
     /// The cluster's `ca.pem`; empty without keys.

@@ -1,7 +1,7 @@
 //! The backup of the cluster itself. A control node `collect`s its files, and a new machine `read`s them.
 //!
 //! ```text
-//! cluster/manifest.json   see [`Manifest`]
+//! cluster/manifest.json   see [`ClusterManifest`]
 //! cluster/store.db        a snapshot, as from `regrow store snapshot`
 //! cluster/master.key      if the node reads it from a file
 //! cluster/keys/           the certificate authority, if the node has its key
@@ -12,5 +12,5 @@ pub(crate) mod collect;
 mod layout;
 mod read;
 
-pub use layout::{KEYS, MASTER_KEY, Manifest, STORE, UPLOADS};
-pub use read::{BackupSearch, BackupSource, FoundBackup};
+pub use layout::{ClusterManifest, KEYS, MASTER_KEY, STORE, UPLOADS};
+pub use read::{BackupSearch, BackupSource, ClusterSnapshot};

@@ -1,9 +1,9 @@
 //! Finds and unpacks a backup of the cluster, on a machine without an agent.
 
-use super::layout::{MANIFEST, Manifest};
+use super::layout::{ClusterManifest, MANIFEST};
 use crate::client::folder::{BackupFolder, create_private};
 use crate::client::restic::Restic;
-use crate::client::room::Reserve;
+use crate::client::room::DiskReserve;
 use crate::error::{OrderError, cannot};
 use crate::order::{RepositoryAccess, RepositoryServer};
 use regrow_client::exit::{Failure, plain};
@@ -34,7 +34,7 @@ pub struct BackupSource {
 
 /// One backup of the cluster.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct FoundBackup {
+pub struct ClusterSnapshot {
     /// The name of its repository.
     pub repository: String,
     /// restic's id.
@@ -42,16 +42,16 @@ pub struct FoundBackup {
     /// When it began.
     pub at: Time,
     /// Its description.
-    pub manifest: Manifest,
+    pub manifest: ClusterManifest,
 }
 
 /// The result of a search.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct BackupSearch {
     /// The backup to restore.
-    pub chosen: FoundBackup,
+    pub chosen: ClusterSnapshot,
     /// The newest one, if that is another, and can be read.
-    pub newest: Option<FoundBackup>,
+    pub newest: Option<ClusterSnapshot>,
     /// Some snapshots cannot be read, so there may have been newer ones.
     pub has_damage: bool,
     /// The slots whose backup in `chosen` has expired since.
@@ -99,29 +99,29 @@ impl BackupSource {
     }
 
     /// Unpacks a backup into a folder. The files of an interrupted attempt there are not fetched again.
-    pub async fn unpack(&self, data: &Path, backup: &FoundBackup, folder: &Path) -> Result<(), Failure> {
+    pub async fn unpack(&self, data: &Path, backup: &ClusterSnapshot, folder: &Path) -> Result<(), Failure> {
         let id = backup.id.clone();
         let folder = folder.to_owned();
         let unpacked = self.with_restic(data, &backup.repository, move |mut restic| {
             create_private(&folder).map_err(cannot("create", &folder))?;
-            restic.watch(&folder, Reserve::Working);
+            restic.watch(&folder, DiskReserve::Working);
             let mut command = restic.command(["restore", "--no-lock", "--quiet", "--delete", "--exclude-xattr=*", &id]);
             restic.run(command.arg("--target").arg(&folder)).map(drop)
         });
         unpacked.await.map_err(|error| self.failure(&error, Some((&backup.id, backup.at))))
     }
 
-    async fn describe(&self, data: &Path, snapshot: &(Time, String, String)) -> Result<FoundBackup, Failure> {
+    async fn describe(&self, data: &Path, snapshot: &(Time, String, String)) -> Result<ClusterSnapshot, Failure> {
         let (at, repository, id) = snapshot.clone();
         let arguments = ["dump", "--no-lock", &id, MANIFEST].map(str::to_owned);
         let read = move |restic: Restic| parsed(&restic.run(&mut restic.command(arguments))?.last_line);
         let manifest = self.with_restic(data, &repository, read).await;
         let manifest = manifest.map_err(|error| self.failure(&error, Some((&id, at))))?;
-        Ok(FoundBackup { repository, id, at, manifest })
+        Ok(ClusterSnapshot { repository, id, at, manifest })
     }
 
     /// The backups of the cluster and those of its data expire each by their own times.
-    async fn expired_data(&self, data: &Path, backup: &FoundBackup) -> Result<Vec<InstanceId>, Failure> {
+    async fn expired_data(&self, data: &Path, backup: &ClusterSnapshot) -> Result<Vec<InstanceId>, Failure> {
         let mut expired = Vec::new();
         for (slot, old) in &backup.manifest.cluster.data {
             let Some(needed) = &old.backup else { continue };

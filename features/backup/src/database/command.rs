@@ -1,6 +1,6 @@
 //! Runs a command like an instance, to its end, while a disk has room.
 
-use crate::client::room::Reserve;
+use crate::client::room::DiskReserve;
 use crate::error::{OrderError, cannot};
 use regrow_agent::{Agent, task};
 use regrow_control::features::group::one_off::OneOff;
@@ -64,7 +64,7 @@ pub(super) async fn run(
             Err(_) => {}
         }
         if checked_at.elapsed() >= ROOM_CHECK_PERIOD {
-            Reserve::Working.check(watched, 0)?;
+            DiskReserve::Working.check(watched, 0)?;
             checked_at = Instant::now();
         }
         if began.elapsed() > TIME_MAX {

@@ -2,7 +2,7 @@
 
 use super::passes;
 use crate::client::restic::{Restic, literal_pattern};
-use crate::client::room::Reserve;
+use crate::client::room::DiskReserve;
 use crate::client::staging::{Staging, UNPACKED_DUMPS};
 use crate::database::DUMPS;
 use crate::error::{OrderError, cannot};
@@ -32,11 +32,11 @@ pub(super) fn fetch(
             Some(files) => files,
             None => {
                 let files = staging.create()?;
-                Reserve::Working.check(staging.parent(), content.bytes)?;
+                DiskReserve::Working.check(staging.parent(), content.bytes)?;
                 files
             }
         };
-        restic.watch(staging.parent(), Reserve::Working);
+        restic.watch(staging.parent(), DiskReserve::Working);
         // The mount stays the same folder, whatever an app renames above it.
         let target = tree.add(&files, number.to_string()).map_err(cannot("mount", &files))?;
         if !target.metadata().is_ok_and(|folder| folder.uid() == 0 && folder.mode() & 0o077 == 0) {

@@ -3,7 +3,7 @@
 use super::sqlite::{self, SqliteError};
 use super::{RESTORED, scan};
 use crate::client::restic::Restic;
-use crate::client::room::Reserve;
+use crate::client::room::DiskReserve;
 use crate::error::{OrderError, cannot};
 use crate::order::{Contents, Outcome};
 use regrow_node::sandbox::DataTree;
@@ -48,7 +48,7 @@ pub(super) fn verify(
     contents: &Contents,
 ) -> Result<Outcome, OrderError> {
     let bytes = contents.values().fold(0, |sum: u64, content| sum.saturating_add(content.bytes));
-    if Reserve::Storage.check(scratch, bytes).is_err() {
+    if DiskReserve::Storage.check(scratch, bytes).is_err() {
         // Without room for the files, all their content is still read, decrypted and compared with its hashes.
         restic.run_without_output(&mut restic.command(["dump", "--no-lock", "--no-cache", backup, "/"]))?;
         return Ok(Outcome::OnlyRead);

@@ -3,7 +3,7 @@
 
 use super::{passes, scan, sqlite};
 use crate::client::restic::{Restic, lacks_snapshot, literal_pattern};
-use crate::client::room::Reserve;
+use crate::client::room::DiskReserve;
 use crate::client::staging::with_journals;
 use crate::database::dump::DumpFile;
 use crate::database::{DUMP_FILE, DUMPS, SETTINGS};
@@ -145,7 +145,7 @@ impl<'a> Snapshot<'a> {
                 }
                 continue;
             }
-            Reserve::Working.check(&self.copies, found.len())?;
+            DiskReserve::Working.check(&self.copies, found.len())?;
             if metadata.is_dir() {
                 self.cover(database, database, found).map_err(cannot("copy a database in", path))?;
             } else {

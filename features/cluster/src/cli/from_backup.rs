@@ -3,10 +3,10 @@
 //! Both read their request as JSON from standard input, because it has secrets.
 
 use super::join::{NodeFlags, finish, first_certificate};
-use crate::client::restored::{Origin, RestoreRequest, RestoredFiles};
+use crate::client::restored::{ClusterRestore, RestoredFiles, RestoredFrom};
 use clap::Args;
 use futures_util::future::join_all;
-use regrow_backup::cluster::{BackupSearch, BackupSource, FoundBackup, Manifest};
+use regrow_backup::cluster::{BackupSearch, BackupSource, ClusterManifest, ClusterSnapshot};
 use regrow_client::connection::Client;
 use regrow_client::credentials::{Access, SYSTEM_DATA};
 use regrow_client::exit::{Code, Failure, print_json};
@@ -32,9 +32,9 @@ pub struct InitFromBackup {
     node: NodeFlags,
 }
 
-/// The output of `find-backup`.
+/// The backups of a lost cluster, and what is left of it. `find-backup` prints this.
 #[derive(Serialize, Deserialize)]
-pub(super) struct Findings {
+pub(super) struct LostCluster {
     pub(super) search: BackupSearch,
     /// The nodes in those backups whose agents still respond.
     pub(super) running: BTreeSet<Name>,
@@ -48,7 +48,7 @@ impl FindBackup {
         if Folder::found(&data).is_some() {
             let chosen = begun_backup(&data, &source)?;
             let search = BackupSearch { chosen, newest: None, has_damage: false, expired_data: Vec::new() };
-            return print_json(&Findings { search, running: BTreeSet::new() });
+            return print_json(&LostCluster { search, running: BTreeSet::new() });
         }
         regrow_agent::folder::open(&data)?;
         let search = source.find(&data).await?;
@@ -57,19 +57,19 @@ impl FindBackup {
         for backup in std::iter::once(&search.chosen).chain(&search.newest) {
             running.extend(running_nodes(&backup.manifest, &data).await?);
         }
-        print_json(&Findings { search, running })
+        print_json(&LostCluster { search, running })
     }
 }
 
 impl InitFromBackup {
     pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
-        let request: RestoreRequest = read_request()?;
+        let request: ClusterRestore = read_request()?;
         let machine = self.node.open(target)?;
         if Folder::found(&machine.data).is_some() {
             self.node.check_unchanged(&machine)?;
             return finish(&machine, false).await;
         }
-        if Origin::of(&machine.data)?.is_none() {
+        if RestoredFrom::of(&machine.data)?.is_none() {
             machine.check_unused().await?;
         }
         let settings = self.node.settings(&machine, None)?;
@@ -84,12 +84,12 @@ impl InitFromBackup {
 }
 
 /// The backup of the restore that has made this machine a node, unless the user now asks for another.
-fn begun_backup(data: &Path, source: &BackupSource) -> Result<FoundBackup, Failure> {
-    let why = match Origin::of(data)? {
-        Some(Origin { target, backup }) if target == source.location.target && source.allows(backup.at) => {
+fn begun_backup(data: &Path, source: &BackupSource) -> Result<ClusterSnapshot, Failure> {
+    let why = match RestoredFrom::of(data)? {
+        Some(RestoredFrom { target, backup }) if target == source.location.target && source.allows(backup.at) => {
             return Ok(backup);
         }
-        Some(Origin { target, backup }) => format!("it was restored from {target}, as of {}", backup.at.utc()),
+        Some(RestoredFrom { target, backup }) => format!("it was restored from {target}, as of {}", backup.at.utc()),
         None => "it is a node of a cluster".to_owned(),
     };
     let hint = "another restore needs bare machines: on each, run `regrow down`, move /var/lib/regrow and /var/lib/regrow-apps away, and reboot";
@@ -103,7 +103,7 @@ fn read_request<T: DeserializeOwned>() -> Result<T, Failure> {
 }
 
 /// Another tenant can have an old address by now, but no certificate of the cluster.
-async fn running_nodes(manifest: &Manifest, data: &Path) -> Result<Vec<Name>, Failure> {
+async fn running_nodes(manifest: &ClusterManifest, data: &Path) -> Result<Vec<Name>, Failure> {
     let authority = tempfile::NamedTempFile::new_in(data).map_err(Failure::failed)?;
     std::fs::write(&authority, &manifest.authority).map_err(Failure::failed)?;
     let access = Access { tls_ca: Some(authority.path().to_owned()), ..Access::default() };

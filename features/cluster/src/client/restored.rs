@@ -4,7 +4,7 @@
 
 use super::local::{LocalMachine, RESTORING, cannot};
 use regrow_agent::issued;
-use regrow_backup::cluster::{BackupSource, FoundBackup, KEYS, MASTER_KEY, STORE, UPLOADS};
+use regrow_backup::cluster::{BackupSource, ClusterSnapshot, KEYS, MASTER_KEY, STORE, UPLOADS};
 use regrow_client::exit::Failure;
 use regrow_client::keys::{self, Authority, CA, CA_KEY, CA_OLD_KEY, CRL, CertificateRequest, Folder};
 use regrow_client::restored_store;
@@ -25,28 +25,28 @@ const ORIGIN: &str = "restored-from.json";
 
 /// The cluster that the first machine is to found. It has secrets, so it has no `Debug`.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct RestoreRequest {
+pub(crate) struct ClusterRestore {
     pub(crate) source: BackupSource,
-    pub(crate) backup: FoundBackup,
+    pub(crate) backup: ClusterSnapshot,
     /// For a drill. With another name, it refuses the spec of the real cluster, and so the real target.
     pub(crate) new_name: Option<Name>,
 }
 
 pub(crate) struct RestoredFiles<'a> {
     machine: &'a LocalMachine,
-    request: &'a RestoreRequest,
+    request: &'a ClusterRestore,
     folder: PathBuf,
 }
 
 /// The backup that a data folder was restored from, or was being restored from.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Origin {
+pub(crate) struct RestoredFrom {
     pub(crate) target: String,
-    pub(crate) backup: FoundBackup,
+    pub(crate) backup: ClusterSnapshot,
 }
 
-impl Origin {
-    pub(crate) fn of(data: &Path) -> Result<Option<Origin>, Failure> {
+impl RestoredFrom {
+    pub(crate) fn of(data: &Path) -> Result<Option<RestoredFrom>, Failure> {
         let path = data.join(ORIGIN);
         let text = if_exists(fs::read(&path)).map_err(cannot("read", &path))?;
         let parsed = text.map(|text| serde_json::from_slice(&text)).transpose();
@@ -57,7 +57,7 @@ impl Origin {
 impl<'a> RestoredFiles<'a> {
     pub(crate) async fn unpack(
         machine: &'a LocalMachine,
-        request: &'a RestoreRequest,
+        request: &'a ClusterRestore,
     ) -> Result<RestoredFiles<'a>, Failure> {
         let files = RestoredFiles { machine, request, folder: machine.data.join(RESTORING) };
         request.source.unpack(&machine.data, &request.backup, &files.folder).await?;
@@ -96,7 +96,8 @@ impl<'a> RestoredFiles<'a> {
         let synced = File::open(&self.folder).and_then(|folder| Ok(rustix::fs::syncfs(folder)?));
         synced.map_err(cannot("sync", &self.folder))?;
         let origin = self.machine.data.join(ORIGIN);
-        let note = Origin { target: self.request.source.location.target.clone(), backup: self.request.backup.clone() };
+        let note =
+            RestoredFrom { target: self.request.source.location.target.clone(), backup: self.request.backup.clone() };
         let text = serde_json::to_vec(&note).expect("texts always serialise");
         file::replace(&origin, &text, file::PRIVATE).map_err(cannot("write", &origin))?;
         let folders = [UPLOADS, "store"].map(|name| self.folder.join(name));
@@ -126,7 +127,7 @@ impl<'a> RestoredFiles<'a> {
     }
 }
 
-async fn forget_machines(engine: &Engine, request: &RestoreRequest) -> Result<(), Failure> {
+async fn forget_machines(engine: &Engine, request: &ClusterRestore) -> Result<(), Failure> {
     let (view, keys) = read_records(engine).await?;
     for mut change in recovery::changes(view, keys, &request.backup.manifest.cluster, &request.source.location) {
         if let (Change::Put(Record::Cluster(cluster)), Some(name)) = (&mut change, &request.new_name) {

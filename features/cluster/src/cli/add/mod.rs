@@ -17,7 +17,7 @@ use crate::decide::plan::{Entry, Plan, Planner, is_public};
 use clap::Args;
 use destination::Destination;
 use ipnet::IpNet;
-use redundancy::Safety;
+use redundancy::RedundancyReport;
 use regrow_client::exit::{Code, Failure, print, say};
 use regrow_client::ssh::{Ssh, SshHost};
 use regrow_client::target::Target;
@@ -81,7 +81,7 @@ enum Role {
     Worker,
 }
 
-/// What a machine is to become.
+/// A machine to add, with the name, the role and the tags that it should get.
 struct NodeRequest {
     host: SshHost,
     name: Option<Name>,
@@ -159,7 +159,7 @@ impl Add {
             let secured = redundancy::ensure(&nodes, &destination).await;
             failures.extend(destination.save(&nodes, target).await.err());
             match secured {
-                Ok(Safety { summary, key_files }) => {
+                Ok(RedundancyReport { summary, key_files }) => {
                     say(summary);
                     let has_key = self.is_founding && destination.context_folder().is_some();
                     if has_key {
@@ -226,7 +226,8 @@ fn plan(
     let reached = machines.iter().flat_map(|(_, remote)| remote);
     let host_names = reached.map(|remote| remote.machine.host_name.clone()).collect();
     let mut planner = Planner { build: &package.build, network, nodes, host_names, planned: Vec::new() };
-    let (mut candidates, mut failures) = (Vec::new(), Vec::new());
+    let mut candidates = Vec::new();
+    let mut failures = Vec::new();
     let mut control_nodes = destination.nodes.iter().filter(|node| !node.worker).count();
     for (request, remote) in machines {
         let candidate = remote.and_then(|remote| {

@@ -22,7 +22,7 @@ const ONE_COPY: &str = "The data of your apps does not: a database or a volume h
     `regrow backup ls` shows its backups, and `backups.to` in the cluster's spec sends them off-site.";
 
 /// The closing words for the user.
-pub(super) struct Safety {
+pub(super) struct RedundancyReport {
     /// The losses that the cluster survives.
     pub(super) summary: String,
     /// The files to keep a copy of, for a user without the recovery key.
@@ -30,7 +30,7 @@ pub(super) struct Safety {
 }
 
 /// Works through one of the `added` nodes.
-pub(super) async fn ensure(added: &[&Candidate], destination: &Destination) -> Result<Safety, Failure> {
+pub(super) async fn ensure(added: &[&Candidate], destination: &Destination) -> Result<RedundancyReport, Failure> {
     for node in added {
         if !node.remote.is_worker().await? {
             return ensure_through(&node.remote).await;
@@ -38,7 +38,7 @@ pub(super) async fn ensure(added: &[&Candidate], destination: &Destination) -> R
     }
     let cluster = destination.client.as_ref().ok_or_else(|| not_yet("no control node answers"))?;
     let nodes = cluster.get::<Status>("/api/status").await?.nodes;
-    Ok(Safety { summary: format!("The cluster has {}.", size(&nodes)), key_files: None })
+    Ok(RedundancyReport { summary: format!("The cluster has {}.", size(&nodes)), key_files: None })
 }
 
 fn size(nodes: &[NodeStatus]) -> String {
@@ -48,7 +48,7 @@ fn size(nodes: &[NodeStatus]) -> String {
     }
 }
 
-async fn ensure_through(node: &RemoteMachine) -> Result<Safety, Failure> {
+async fn ensure_through(node: &RemoteMachine) -> Result<RedundancyReport, Failure> {
     let client = node.client();
     let mut nodes = client.get::<Status>("/api/status").await?.nodes;
     let count = size(&nodes);
@@ -67,7 +67,7 @@ async fn ensure_through(node: &RemoteMachine) -> Result<Safety, Failure> {
             "{safety}\nIts nodes do not share their keys: copy the master key to new nodes yourself, and keep a copy of it and of \
              keys/ca.key in a safe place."
         );
-        return Ok(Safety { summary, key_files: None });
+        return Ok(RedundancyReport { summary, key_files: None });
     }
     let spread = async || match client.get::<Vec<Name>>(HOLDERS).await? {
         holders if holders.len() >= nodes.len().min(MEMBERS) => Ok(holders),
@@ -83,7 +83,7 @@ async fn ensure_through(node: &RemoteMachine) -> Result<Safety, Failure> {
          /var/lib/regrow/keys/ca.*  the certificate authority",
         holders.first().map_or("a node", Name::as_str)
     );
-    Ok(Safety { summary: safety, key_files: Some(key_files) })
+    Ok(RedundancyReport { summary: safety, key_files: Some(key_files) })
 }
 
 async fn replicate(node: &RemoteMachine) -> Result<(), Failure> {

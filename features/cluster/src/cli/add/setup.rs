@@ -6,7 +6,7 @@ use crate::cli::machines::named;
 use crate::cli::waiting::{not_yet, retry};
 use crate::client::package::Package;
 use crate::client::remote::AT_ONCE;
-use crate::client::restored::RestoreRequest;
+use crate::client::restored::ClusterRestore;
 use crate::client::scripts::{PACKAGES, SERVICE};
 use crate::decide::plan::Entry;
 use crate::wire::{CreatedToken, REACH, TOKENS, TokenRequest};
@@ -27,7 +27,7 @@ const CLUSTER_MAX: Duration = Duration::from_secs(30);
 #[derive(Clone, Copy)]
 pub(super) enum FirstStore<'a> {
     Empty,
-    Restored(&'a RestoreRequest),
+    Restored(&'a ClusterRestore),
 }
 
 struct Setup<'a> {

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) const ENDPOINT: &str = "AWS_ENDPOINT_URL";
 pub(super) const ACCESS_KEY_ID: &str = "AWS_ACCESS_KEY_ID";
 
-/// What the command has to know of a cluster before it has its store.
+/// The nodes, the data and the target of a cluster. `cluster restore` makes its plan from this, before it restores the store.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ClusterSummary {

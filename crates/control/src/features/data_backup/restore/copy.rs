@@ -9,17 +9,17 @@ use regrow_model::{Name, View};
 use std::collections::BTreeMap;
 
 /// The app that a copy was made from.
-pub(super) struct Original<'a> {
+pub(super) struct OriginalApp<'a> {
     app: &'a Name,
     /// That of the copy.
     prefix: Prefix<'a>,
 }
 
-impl<'a> Original<'a> {
-    pub(super) fn of(view: &'a View, copy: &Name, app: &'a Name) -> Result<Original<'a>, BackupError> {
+impl<'a> OriginalApp<'a> {
+    pub(super) fn of(view: &'a View, copy: &Name, app: &'a Name) -> Result<OriginalApp<'a>, BackupError> {
         let prefix = App::of(view, copy).filter(|copy| copy.wanted.spec.copy.is_some()).map(App::prefix);
         match prefix.filter(|prefix| prefix.app() == app.as_str()) {
-            Some(prefix) => Ok(Original { app, prefix }),
+            Some(prefix) => Ok(OriginalApp { app, prefix }),
             None => Err(BackupError::NoCopy { copy: copy.clone(), original: app.clone() }),
         }
     }

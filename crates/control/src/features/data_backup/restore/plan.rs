@@ -3,7 +3,7 @@
 use super::super::error::BackupError;
 use super::super::slot::{DataSlot, Selection, contains, is_gone, responds, users_of};
 use super::choice::{BackupChoice, FoundBackup, candidates, check_reachable};
-use super::copy::Original;
+use super::copy::OriginalApp;
 use super::{pins, target};
 use crate::features::data::listing::DataUse;
 use crate::features::{data, release_files};
@@ -56,7 +56,7 @@ impl RestorePlan {
 pub fn plan(view: &View, request: &RestoreRequest) -> Result<RestorePlan, BackupError> {
     let Selection { app, group } = &request.selection;
     let name = app.as_ref().or(group.as_ref()).ok_or(BackupError::NothingSelected)?;
-    let original = request.from.as_ref().map(|from| Original::of(view, name, from)).transpose()?;
+    let original = request.from.as_ref().map(|from| OriginalApp::of(view, name, from)).transpose()?;
     let mut slots = request.selection.slots(view);
     if slots.is_empty() {
         return Err(request.selection.without_slots(view));

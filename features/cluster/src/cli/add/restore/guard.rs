@@ -1,7 +1,7 @@
 //! Makes sure that the cluster is lost. Two clusters at one target would delete each other's backups.
 
 use super::super::destination::contexts_for;
-use crate::cli::from_backup::Findings;
+use crate::cli::from_backup::LostCluster;
 use regrow_client::connection::Client;
 use regrow_client::context::{CLUSTER_INFO, ClusterInfo, Context};
 use regrow_client::credentials::Access;
@@ -14,17 +14,17 @@ const PROBE_TIME_MAX: Duration = Duration::from_secs(8);
 
 /// A copy of the target is safe, under a new context.
 pub(super) async fn check_lost(
-    findings: &Findings,
+    lost: &LostCluster,
     location: &BackupLocation,
     context: &Context,
 ) -> Result<(), Failure> {
     let has_nodes = !context.routes.logins.is_empty() || !context.routes.agents.is_empty();
-    let mut running = findings.running.clone();
+    let mut running = lost.running.clone();
     if running.is_empty() && has_nodes {
         // A firewall can hide the old nodes from the new machine.
         running.extend(responding_node(context).await);
     }
-    let newest = findings.search.newest.as_ref().unwrap_or(&findings.search.chosen);
+    let newest = lost.search.newest.as_ref().unwrap_or(&lost.search.chosen);
     let hint = if running.is_empty() {
         return Ok(());
     } else if location.is_target_of(&newest.manifest.cluster) {
@@ -53,9 +53,9 @@ async fn responding_node(context: &Context) -> Option<Name> {
 }
 
 /// Whether the restored cluster will exist beside the real one.
-pub(super) fn is_drill(findings: &Findings, location: &BackupLocation, context: &Context) -> bool {
-    let manifest = &findings.search.chosen.manifest;
+pub(super) fn is_drill(lost: &LostCluster, location: &BackupLocation, context: &Context) -> bool {
+    let manifest = &lost.search.chosen.manifest;
     let contexts = contexts_for(&manifest.authority);
     let has_other_context = contexts.iter().any(|name| *name != context.name);
-    !location.is_target_of(&manifest.cluster) && (has_other_context || !findings.running.is_empty())
+    !location.is_target_of(&manifest.cluster) && (has_other_context || !lost.running.is_empty())
 }

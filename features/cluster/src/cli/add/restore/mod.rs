@@ -9,12 +9,12 @@ mod report;
 use super::destination::{Destination, choose_context};
 use super::setup::{self, FirstStore};
 use super::{Candidate, NodeRequest, Role, UNFINISHED, network, parse_machines, plan, recovery_key, redundancy, show};
-use crate::cli::from_backup::Findings;
+use crate::cli::from_backup::LostCluster;
 use crate::cli::machines::{MachineFlags, combined, named};
 use crate::cli::waiting::{not_yet, retry};
 use crate::client::package::Package;
 use crate::client::remote::RemoteMachine;
-use crate::client::restored::RestoreRequest;
+use crate::client::restored::ClusterRestore;
 use crate::client::scripts::PACKAGES;
 use crate::decide::plan::Planner;
 use crate::decide::succession::{self, Successor};
@@ -93,27 +93,27 @@ impl Restore {
         let source = self.source(&context).await?;
         let package = Package::open(self.flags.package.as_deref())?;
         let remotes = self.open(&requests).await?;
-        let Some(findings) = self.find_backup(&remotes, &source, &package).await? else {
+        let Some(lost) = self.find_backup(&remotes, &source, &package).await? else {
             say("The machines are reachable. A dry run installs nothing, so it has not read the backup.");
             return Ok(());
         };
-        let backup = &findings.search.chosen;
+        let backup = &lost.search.chosen;
         let cluster = &backup.manifest.cluster;
         let destination = if remotes.iter().any(is_node) {
             Destination::find(target, Some(&context.name), &Vec::from_iter(&remotes)).await?
         } else {
             let destination = Destination::instead_of_lost(context.clone(), &backup.manifest.authority)?;
-            guard::check_lost(&findings, &source.location, &context).await?;
+            guard::check_lost(&lost, &source.location, &context).await?;
             destination
         };
 
         let (candidates, failures) =
             plan(as_successors(requests, remotes, cluster), self.network, &destination, &package);
         combined("not all machines can become nodes, so nothing was restored", &failures)?;
-        print(&report::backups(&findings.search, &source.location, now()))?;
+        print(&report::backups(&lost.search, &source.location, now()))?;
         show(&candidates, &destination, "restores the store")?;
-        let is_drill = guard::is_drill(&findings, &source.location, &context);
-        let mut warnings = report::warnings(&findings.search, &candidates);
+        let is_drill = guard::is_drill(&lost, &source.location, &context);
+        let mut warnings = report::warnings(&lost.search, &candidates);
         if is_drill {
             warnings.push(report::drill(&context.name));
         } else {
@@ -125,7 +125,7 @@ impl Restore {
         }
         self.flags.confirm().await?;
 
-        let request = RestoreRequest { source, backup: backup.clone(), new_name: is_drill.then_some(context.name) };
+        let request = ClusterRestore { source, backup: backup.clone(), new_name: is_drill.then_some(context.name) };
         destination.forget_lost_nodes()?;
         let (nodes, mut failures) =
             setup::all(&candidates, &destination, &package, FirstStore::Restored(&request)).await;
@@ -144,7 +144,7 @@ impl Restore {
     /// The apps start also if the store cannot be replicated.
     async fn finish(
         &self,
-        request: &RestoreRequest,
+        request: &ClusterRestore,
         nodes: &[&Candidate],
         destination: &Destination,
     ) -> Result<(), Failure> {
@@ -199,14 +199,14 @@ impl Restore {
         remotes: &[RemoteMachine],
         source: &BackupSource,
         package: &Package,
-    ) -> Result<Option<Findings>, Failure> {
+    ) -> Result<Option<LostCluster>, Failure> {
         let mut refusal = None;
         // Only the first node of an earlier attempt knows the backup.
         for node in remotes.iter().filter(|remote| is_node(remote)) {
             match ask_for_backup(node, source).await {
-                Ok(findings) => {
+                Ok(lost) => {
                     say("Continuing the restore that these machines have begun");
-                    return Ok(Some(findings));
+                    return Ok(Some(lost));
                 }
                 Err(failure) => refusal = refusal.or(Some(failure)),
             }
@@ -267,10 +267,10 @@ fn is_node(remote: &RemoteMachine) -> bool {
     !remote.machine.authority.is_empty()
 }
 
-async fn ask_for_backup(remote: &RemoteMachine, source: &BackupSource) -> Result<Findings, Failure> {
+async fn ask_for_backup(remote: &RemoteMachine, source: &BackupSource) -> Result<LostCluster, Failure> {
     let output = remote.regrow("node find-backup", &serde_json::json!(source).to_string()).await;
-    let findings = output.and_then(|output| serde_json::from_str(&output).map_err(Failure::failed));
-    findings.map_err(|failure| named(&remote.login.host, failure))
+    let lost = output.and_then(|output| serde_json::from_str(&output).map_err(Failure::failed));
+    lost.map_err(|failure| named(&remote.login.host, failure))
 }
 
 /// Gives the machines the names, roles and tags of the lost nodes. Control nodes come first.

@@ -60,7 +60,8 @@ pub(super) fn warnings(search: &BackupSearch, candidates: &[Candidate]) -> Vec<S
 pub(super) fn changed_settings(cluster: &ClusterSummary, location: &BackupLocation) -> Vec<String> {
     let mut warnings = Vec::new();
     if cluster.target.trim_end_matches('/') != location.target {
-        let (old, new) = (&cluster.target, &location.target);
+        let old = &cluster.target;
+        let new = &location.target;
         warnings.push(format!("`backups.to` changes from {old} to {new}. Write that in your spec too."));
     }
     if location.has_other_credentials(cluster) {
