@@ -6,7 +6,8 @@ use regrow_client::confirm::{ask_hidden, can_ask};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Failure, say};
 use regrow_client::keys::{self, Folder};
-use regrow_sys::file::if_exists;
+use regrow_model::Digest;
+use regrow_sys::file::sync_folder_of;
 use regrow_text::Secret;
 use std::path::Path;
 
@@ -44,11 +45,13 @@ pub(super) async fn save(context: &Folder, cluster: &Client) -> Result<(), Failu
 /// Moves a context's key out of its folder. It may be the only copy of the key of a lost cluster.
 pub(in super::super) fn set_aside(context: &Folder) -> Result<(), Failure> {
     let key = context.path(FILE);
+    let Some(text) = context.read_if_there(FILE)? else { return Ok(()) };
     let mut kept = context.as_path().as_os_str().to_owned();
-    kept.push(format!("-recovery-{}.key", keys::now()));
-    let moved = if_exists(std::fs::rename(&key, &kept));
-    let moved = moved.map_err(|error| Failure::failed(format!("cannot move {}: {error}", key.display())))?;
-    moved.inspect(|()| say(format!("The context's earlier recovery key is kept in {}.", kept.display())));
+    // The name depends on the key, so the file can replace no other key.
+    kept.push(format!("-recovery-{}-{}.key", keys::now(), Digest::of_json(&text).short()));
+    let moved = std::fs::rename(&key, &kept).and_then(|()| sync_folder_of(kept.as_ref()));
+    moved.map_err(|error| Failure::failed(format!("cannot move {}: {error}", key.display())))?;
+    say(format!("The context's earlier recovery key is kept in {}.", kept.display()));
     Ok(())
 }
 
