@@ -1,17 +1,20 @@
 //! A backup as a tar archive.
 
-use super::repository_files::chunks;
 use crate::client::access;
 use crate::client::folder::BackupFolder;
 use crate::client::restic::Restic;
 use crate::error::{OrderError, cannot};
 use axum::body::Body;
 use bytes::BytesMut;
-use futures_util::{StreamExt, stream};
+use futures_util::{Stream, StreamExt, stream};
 use regrow_agent::Agent;
 use regrow_model::backup::RepositoryAddress;
 use std::io;
 use std::process::Stdio;
+use tokio::io::AsyncReadExt;
+use tokio::process::ChildStdout;
+
+const CHUNK_BYTES: usize = 256 << 10;
 
 /// The body ends with an error unless restic has sent all of it.
 pub(super) async fn archive(agent: &Agent, repository: &RepositoryAddress, backup: &str) -> Result<Body, OrderError> {
@@ -28,4 +31,12 @@ pub(super) async fn archive(agent: &Agent, repository: &RepositoryAddress, backu
         if status.success() { Ok(BytesMut::new()) } else { Err(io::Error::other("restic has failed")) }
     });
     Ok(Body::from_stream(content.chain(end)))
+}
+
+fn chunks(output: ChildStdout) -> impl Stream<Item = io::Result<BytesMut>> + Send {
+    stream::try_unfold(output, async |mut output| {
+        let mut chunk = BytesMut::with_capacity(CHUNK_BYTES);
+        let length = output.read_buf(&mut chunk).await?;
+        Ok((length > 0).then_some((chunk, output)))
+    })
 }

@@ -5,20 +5,21 @@ use crate::client::room::DiskReserve;
 use axum::body::Body;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use bytes::BytesMut;
 use futures_util::{Stream, StreamExt, stream};
 use regrow_sys::file::{if_exists, sync_folder_of};
 use ring::digest::{Context, SHA256};
 use serde::Serialize;
-use std::io::{self, SeekFrom};
+use std::fs::File;
+use std::io::{self, Read, Seek, SeekFrom, Take, Write};
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncSeekExt, AsyncWriteExt};
+use tempfile::NamedTempFile;
 
 /// Twice the largest pack that restic can be told to write.
 const FILE_BYTES_MAX: u64 = 256 << 20;
-const CHUNK_BYTES: usize = 256 << 10;
+/// The unit of reading and writing. Each block costs a switch to another thread, and HTTP delivers at most 16 KiB at a time.
+const BLOCK_BYTES: usize = 512 << 10;
 const SILENCE_MAX: Duration = Duration::from_secs(60);
 const ID_LENGTH: usize = 64;
 /// The folder for uploads. A killed agent can leave some, which are removed at this age.
@@ -59,6 +60,16 @@ pub(super) enum ServeError {
     BadRange,
     Full,
     Disk(io::Error),
+}
+
+/// A file that is being received. It is deleted when this is dropped.
+struct Upload {
+    file: NamedTempFile,
+    reserve: DiskReserve,
+    /// The bytes that are neither hashed nor written yet.
+    buffer: Vec<u8>,
+    hash: Context,
+    has_room: bool,
 }
 
 impl FileKind {
@@ -140,13 +151,14 @@ impl RepositoryFiles {
         file: &RepositoryFile,
         range: Option<RangeInclusive<u64>>,
     ) -> Result<(u64, Body), ServeError> {
-        let mut opened = tokio::fs::File::open(self.path(file)).await?;
+        let opened = tokio::fs::File::open(self.path(file)).await?;
         let size = opened.metadata().await?.len();
         let range = range.unwrap_or(0..=u64::MAX);
         let end = size.min(range.end().saturating_add(1));
         let length = end.checked_sub(*range.start()).ok_or(ServeError::BadRange)?;
-        opened.seek(SeekFrom::Start(*range.start())).await?;
-        Ok((length, Body::from_stream(chunks(opened.take(length)))))
+        let mut opened = opened.into_std().await;
+        opened.seek(SeekFrom::Start(*range.start()))?;
+        Ok((length, Body::from_stream(blocks(opened.take(length)))))
     }
 
     /// The file is on the disk when this returns. No content but its own can replace a file.
@@ -161,33 +173,27 @@ impl RepositoryFiles {
         let uploads = self.folder.join(UPLOADS);
         // The other files are small, and deleting backups needs them.
         let reserve = if file.kind == FileKind::Data { DiskReserve::Storage } else { DiskReserve::Working };
-        let (upload, temporary) = blocking(move || Ok(tempfile::NamedTempFile::new_in(uploads)?.into_parts())).await?;
-        let mut upload = tokio::fs::File::from_std(upload);
-        let mut hash = Context::new(&SHA256);
+        let mut upload = blocking(move || Upload::create(&uploads, reserve)).await?;
         let mut missing = length;
         let mut body = body.into_data_stream();
-        let mut has_room = true;
         while let Some(chunk) = tokio::time::timeout(SILENCE_MAX, body.next()).await.map_err(io::Error::from)? {
             let chunk = chunk.map_err(|_| ServeError::BadContent)?;
             missing = missing.checked_sub(chunk.len() as u64).ok_or(ServeError::BadContent)?;
-            // The rest is still read, because a client that cannot send does not look at the response.
-            has_room = has_room && reserve.check(&self.folder, chunk.len() as u64).is_ok();
-            if has_room {
-                hash.update(&chunk);
-                upload.write_all(&chunk).await?;
+            upload.buffer.extend_from_slice(&chunk);
+            if upload.buffer.len() >= BLOCK_BYTES || missing == 0 {
+                upload = blocking(move || upload.write_buffer().map(|()| upload)).await?;
             }
         }
-        if !has_room {
+        if !upload.has_room {
             return Err(ServeError::Full);
         }
-        if missing > 0 || file.kind != FileKind::Config && hex::encode(hash.finish()) != file.id {
+        if missing > 0 || file.kind != FileKind::Config && hex::encode(upload.hash.finish()) != file.id {
             return Err(ServeError::BadContent);
         }
-        upload.flush().await?;
-        upload.sync_all().await?;
         blocking(move || {
+            upload.file.as_file().sync_all()?;
             create_private(regrow_sys::file::folder_of(&path))?;
-            temporary.persist(&path)?;
+            upload.file.persist(&path)?;
             path.ancestors().take(2).try_for_each(sync_folder_of)
         })
         .await
@@ -204,6 +210,24 @@ impl RepositoryFiles {
             FileKind::Data => top.join(&file.id[..2]).join(&file.id),
             FileKind::Index | FileKind::Key | FileKind::Lock | FileKind::Snapshot => top.join(&file.id),
         }
+    }
+}
+
+impl Upload {
+    fn create(folder: &Path, reserve: DiskReserve) -> io::Result<Upload> {
+        let file = NamedTempFile::new_in(folder)?;
+        Ok(Upload { file, reserve, buffer: Vec::new(), hash: Context::new(&SHA256), has_room: true })
+    }
+
+    /// Without room it drops the bytes. The rest must still be read, because a client that cannot send does not look at the response.
+    fn write_buffer(&mut self) -> io::Result<()> {
+        self.has_room = self.has_room && self.reserve.check(self.file.path(), self.buffer.len() as u64).is_ok();
+        if self.has_room {
+            self.hash.update(&self.buffer);
+            self.file.write_all(&self.buffer)?;
+        }
+        self.buffer.clear();
+        Ok(())
     }
 }
 
@@ -234,13 +258,15 @@ impl IntoResponse for ServeError {
     }
 }
 
-/// The content of a reader, for the body of a response.
-pub(super) fn chunks(reader: impl AsyncRead + Unpin + Send) -> impl Stream<Item = io::Result<BytesMut>> + Send {
-    stream::try_unfold(reader, async |mut reader| {
-        let mut chunk = BytesMut::with_capacity(CHUNK_BYTES);
-        let length = reader.read_buf(&mut chunk).await?;
-        Ok((length > 0).then_some((chunk, reader)))
-    })
+/// The content of a file, for the body of a response.
+fn blocks(file: Take<File>) -> impl Stream<Item = io::Result<Vec<u8>>> + Send {
+    let next = |mut file: Take<File>| {
+        let length = file.limit().min(BLOCK_BYTES as u64);
+        let mut block = Vec::with_capacity(length as usize);
+        file.by_ref().take(length).read_to_end(&mut block)?;
+        Ok((!block.is_empty()).then_some((block, file)))
+    };
+    stream::try_unfold(file, move |file| async move { tokio::task::spawn_blocking(move || next(file)).await? })
 }
 
 async fn blocking<T: Send + 'static>(work: impl FnOnce() -> io::Result<T> + Send + 'static) -> Result<T, ServeError> {
