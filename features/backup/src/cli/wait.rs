@@ -7,7 +7,10 @@ use regrow_control::features::data_backup::{BackupListing, Selection};
 use regrow_model::Revision;
 use std::time::{Duration, Instant};
 
-const POLL: Duration = Duration::from_millis(200);
+/// The pause between two reads is a fiftieth of the time so far, within these limits.
+const POLL_DIVISOR: u32 = 50;
+const POLL_MIN: Duration = Duration::from_millis(25);
+const POLL_MAX: Duration = Duration::from_millis(200);
 const SILENCE_MAX: Duration = Duration::from_secs(9);
 /// The work goes on while an agent restarts.
 const OUTAGE_MAX: Duration = Duration::from_secs(60);
@@ -53,6 +56,6 @@ pub(super) async fn until_done(
             say(format!("    (still running, {} s in all)", began.elapsed().as_secs()));
             printed_at = Instant::now();
         }
-        tokio::time::sleep(POLL).await;
+        tokio::time::sleep((began.elapsed() / POLL_DIVISOR).clamp(POLL_MIN, POLL_MAX)).await;
     }
 }

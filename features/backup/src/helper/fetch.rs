@@ -12,6 +12,10 @@ use regrow_node::sandbox::DataTree;
 use std::fs::{self, Permissions};
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::Path;
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::time::Duration;
+
+const FLUSH_PERIOD: Duration = Duration::from_secs(1);
 
 /// See [`crate::order::Operation::Fetch`].
 pub(super) fn fetch(
@@ -56,7 +60,7 @@ pub(super) fn fetch(
         command.args(staging.names_in_backup().map(|name| format!("--include=/{}", literal_pattern(&name))));
         // With its old marker, the data would be refused as an outdated copy.
         command.args(["--exclude-xattr", MARKER_ATTRIBUTE, "--target"]).arg(&target);
-        restic.run(&mut command)?;
+        while_flushing(&target, || restic.run(&mut command))?;
         if !content.dumps.is_empty() {
             let dumps = format!("{backup}:/{DUMPS}/{}", content.path);
             let mut command = restic.command(["restore", "--no-lock", "--quiet", &dumps, "--target"]);
@@ -67,4 +71,23 @@ pub(super) fn fetch(
         }
     }
     Ok(Outcome::Done)
+}
+
+/// Lets the disk write while restic unpacks. Otherwise the sync at the end of a fetch would begin with all the data.
+fn while_flushing<T>(folder: &Path, unpack: impl FnOnce() -> Result<T, OrderError>) -> Result<T, OrderError> {
+    let (unpacking, ended) = mpsc::channel::<()>();
+    let flush_until_ended = move || {
+        while ended.recv_timeout(FLUSH_PERIOD) == Err(RecvTimeoutError::Timeout) {
+            passes::flush(folder).map_err(cannot("flush", folder))?;
+        }
+        Ok(())
+    };
+    std::thread::scope(|scope| {
+        let flushing = scope.spawn(flush_until_ended);
+        let unpacked = unpack();
+        drop(unpacking);
+        // The kernel reports a failed write only once, so the last sync would not know of it.
+        let flushed = flushing.join().expect("a flush does not panic");
+        flushed.and(unpacked)
+    })
 }

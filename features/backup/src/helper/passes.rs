@@ -16,7 +16,7 @@ use std::time::Duration;
 /// Twice the longest tick of the kernel's clock.
 pub(super) const TICK_MAX: Duration = Duration::from_millis(20);
 
-/// Before the first snapshot: writes all changed pages of the file system to its disk.
+/// Writes all changed pages of the file system to its disk, as is needed before the first snapshot.
 pub(super) fn flush(top: &Path) -> io::Result<()> {
     let opened = rustix::fs::open(top, OFlags::RDONLY | OFlags::NONBLOCK | OFlags::CLOEXEC, Mode::empty())?;
     Ok(rustix::fs::syncfs(opened)?)
