@@ -3,13 +3,6 @@
 # shellcheck source=tests/backups/machines.sh disable=SC2016
 . "$REPOSITORY/tests/backups/machines.sh"
 
-with_restic() { # HOST…
-    local host
-    rent "$@"
-    for host in "$@"; do install -D "$(command -v restic)" "m$host/usr/local/bin/restic"; done
-}
-note() { regrow shell --app "$1" web -- sh -c "$2" 2>/dev/null; } # APP COMMAND
-
 mkdir nas
 with_restic 2 3
 regrow cluster create --cluster prod root@10.77.0.2 root@10.77.0.3 --tag disk=ssd

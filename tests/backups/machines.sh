@@ -37,3 +37,11 @@ destroy() { # HOST…
         soon rm -rf "m$host"
     done
 }
+
+with_restic() { # HOST…: new machines that have restic
+    local host
+    rent "$@"
+    for host in "$@"; do install -D "$(command -v restic)" "m$host/usr/local/bin/restic"; done
+}
+
+note() { regrow shell --app "$1" web -- sh -c "$2" 2>/dev/null; } # APP COMMAND

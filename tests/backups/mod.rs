@@ -61,6 +61,24 @@ mod long {
     }
 
     #[test]
+    fn the_backups_of_a_worker_go_off_site_through_a_relay() {
+        needs!(SHOP, Installed("seaweedfs"));
+        run("backups/relay.sh", 4, &["restic", "seaweedfs"], &[]);
+    }
+
+    #[test]
+    fn a_dump_of_a_worker_goes_off_site_and_is_loaded_there_again() {
+        needs!(SHOP, PRIVATE, DOCKER, Package("postgresql"));
+        run("backups/relay_dumps.sh", 2, &["restic"], &[]);
+    }
+
+    #[test]
+    fn a_restore_of_a_cluster_brings_back_a_worker_with_its_data() {
+        needs!(SHOP, SSHD, "busybox", "strip");
+        run("backups/lost_worker.sh", 5, &["restic"], &[]);
+    }
+
+    #[test]
     fn a_volume_returns_to_a_backup() {
         needs!(SHOP, DOCKER);
         run("backups/volumes.sh", 1, &["restic"], &[]);

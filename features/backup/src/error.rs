@@ -1,7 +1,7 @@
 //! The failures of an order. They go from the helper to its agent, and on to the leader, as JSON.
 
 use regrow_api::AgentError;
-use regrow_model::backup::DatabaseEngine;
+use regrow_model::backup::{DatabaseEngine, RepositoryAddress};
 use regrow_model::{InstanceId, Name};
 use regrow_sys::error::reason;
 use serde::{Deserialize, Serialize};
@@ -18,6 +18,13 @@ pub(crate) enum OrderError {
         "the backup is damaged, so check the disk or the service that has it; new backups go to a new repository: {0}"
     )]
     Damaged(String),
+    #[error(
+        "the copy of the backup on {0} is damaged, so check that node's disk; run the restore again for a new copy"
+    )]
+    RelayDamaged(Name),
+    /// The repository that a copy reads from has this failure.
+    #[error("{0}")]
+    InSource(Box<OrderError>),
     #[error(
         "the repository has another key, so it belongs to another cluster; give this one its own path in `backups.to`"
     )]
@@ -74,6 +81,21 @@ pub(crate) enum OrderError {
     Agent(String),
 }
 
+/// The failure of an order, with the repository that it concerns.
+#[derive(Debug, thiserror::Error)]
+#[error("{error} (repository {} on {})", repository.name, repository.place)]
+pub(crate) struct RepositoryError {
+    pub(crate) repository: RepositoryAddress,
+    pub(crate) error: OrderError,
+}
+
+impl RepositoryError {
+    /// Whether the repository must get no further snapshots.
+    pub(crate) fn is_damage(&self) -> bool {
+        matches!(self.error, OrderError::Damaged(_) | OrderError::RepositoryMissing)
+    }
+}
+
 impl From<AgentError> for OrderError {
     fn from(error: AgentError) -> OrderError {
         OrderError::Agent(error.to_string())
@@ -83,4 +105,9 @@ impl From<AgentError> for OrderError {
 /// For `map_err`: `cannot VERB PATH: REASON`.
 pub(crate) fn cannot(verb: &str, path: impl AsRef<Path>) -> impl FnOnce(io::Error) -> OrderError {
     move |error| OrderError::System { action: format!("{verb} {}", path.as_ref().display()), why: reason(&error) }
+}
+
+/// For `map_err`.
+pub(crate) fn in_repository(repository: &RepositoryAddress) -> impl Fn(OrderError) -> RepositoryError {
+    |error| RepositoryError { repository: repository.clone(), error }
 }

@@ -50,6 +50,8 @@ pub(crate) enum Operation {
     Take { sources: Vec<DataSource>, parent: Option<String>, mode: CopyMode },
     /// Restores a snapshot into a scratch folder, and checks its databases. One of the containers loads each dump.
     Verify { backup: String, contents: Contents, containers: Vec<OneOff> },
+    /// Copies a snapshot of another repository into this one.
+    Copy { from: RepositoryAccess, snapshot: String },
     /// Removes the locks of this node's restics that have ended. Another node would wait 30 min for them.
     Unlock,
     /// Deletes snapshots, and the data that only they have.
@@ -109,6 +111,8 @@ pub(crate) enum RepositoryServer {
 pub(crate) enum Outcome {
     Done,
     Taken(TakenSnapshot),
+    /// The id of the copy.
+    Copied(String),
     /// All content matches its hashes, but there was no room to restore it.
     OnlyRead,
     /// The files were restored, but a database in them is unusable. It says why, and what to do.
@@ -146,7 +150,11 @@ impl Order {
             | Order::Discard { contents } => contents.keys().collect(),
             Order::Restic(
                 _,
-                Operation::Prepare { .. } | Operation::Verify { .. } | Operation::Unlock | Operation::Prune { .. },
+                Operation::Prepare { .. }
+                | Operation::Verify { .. }
+                | Operation::Copy { .. }
+                | Operation::Unlock
+                | Operation::Prune { .. },
             )
             | Order::TakeCluster { .. }
             | Order::CheckData { .. }

@@ -91,6 +91,10 @@ async fn operate(
 ) -> Result<Outcome, OrderError> {
     let scratch = BackupFolder::of(agent).scratch()?;
     let restic = Restic::new(agent, access, &scratch).await?;
+    let source = match &operation {
+        Operation::Copy { from, .. } => Some(Restic::new(agent, from, &scratch).await?),
+        _ => None,
+    };
     let Dumps { files: dumps, undumped } = match &operation {
         Operation::Take { mode: CopyMode::Live(preparation), .. } => {
             dump::prepare(agent, preparation, &paths, scratch.path()).await?
@@ -99,7 +103,7 @@ async fn operate(
     };
     tracing::debug!("running restic on the repository {}", access.name);
     let host = agent.node.clone();
-    let input = HelperInput { restic, operation, paths, dumps, host, scratch: scratch.path().to_owned() };
+    let input = HelperInput { restic, source, operation, paths, dumps, host, scratch: scratch.path().to_owned() };
     let outcome = run_helper(&input).await?;
     match (input.operation, outcome) {
         (Operation::Take { .. }, Outcome::Taken(taken)) => Ok(Outcome::Taken(TakenSnapshot { undumped, ..taken })),

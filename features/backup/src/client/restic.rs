@@ -73,6 +73,16 @@ pub(crate) struct ResticOutput {
     pub(crate) has_skipped_damage: bool,
 }
 
+/// An entry of `restic snapshots --json`.
+#[derive(Deserialize)]
+pub(crate) struct ListedSnapshot {
+    pub(crate) id: String,
+    /// The hash of its content.
+    pub(crate) tree: String,
+    /// For a copy: the id that it had in its first repository.
+    pub(crate) original: Option<String>,
+}
+
 impl Restic {
     /// Installs restic if this node has none. The scratch folder must outlive the result.
     pub(crate) async fn new(agent: &Agent, access: &RepositoryAccess, scratch: &Scratch) -> Result<Restic, OrderError> {
@@ -122,6 +132,26 @@ impl Restic {
         let mut command = regrow_node::program::command(&self.program.to_string_lossy());
         command.envs(&self.environment).args(&self.flags).args(arguments).stdin(Stdio::null());
         command
+    }
+
+    /// Lets `restic copy` read another repository. At most one of the two may be off-site, or on another node.
+    pub(crate) fn add_source(&mut self, source: &Restic) {
+        for (name, value) in &source.environment {
+            let name = match name.as_str() {
+                "RESTIC_REPOSITORY" => "RESTIC_FROM_REPOSITORY",
+                "RESTIC_PASSWORD" => "RESTIC_FROM_PASSWORD",
+                other => other,
+            };
+            self.environment.insert(name.to_owned(), value.clone());
+        }
+        let flags = Vec::from_iter(source.flags.iter().filter(|flag| !self.flags.contains(flag)).cloned());
+        self.flags.extend(flags);
+        self.secrets.extend_from_slice(&source.secrets);
+    }
+
+    pub(crate) fn snapshots(&self) -> Result<Vec<ListedSnapshot>, OrderError> {
+        let listed = self.run(&mut self.command(["snapshots", "--json", "--no-lock"]))?.last_line;
+        serde_json::from_str(&listed).map_err(|error| OrderError::Restic(format!("its list of snapshots: {error}")))
     }
 
     pub(crate) fn watch(&mut self, folder: &Path, reserve: DiskReserve) {

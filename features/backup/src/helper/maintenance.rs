@@ -10,11 +10,6 @@ use regrow_node::sandbox::DataTree;
 use std::fs;
 use std::path::Path;
 
-#[derive(serde::Deserialize)]
-struct ListedSnapshot {
-    id: String,
-}
-
 /// See [`crate::order::Operation::Prepare`].
 pub(super) fn prepare(
     restic: &Restic,
@@ -73,9 +68,7 @@ pub(super) fn verify(
 pub(super) fn prune(restic: &mut Restic, expired: &[String]) -> Result<Outcome, OrderError> {
     restic.use_reserve();
     // An interrupted run may have forgotten some already.
-    let listed = restic.run(&mut restic.command(["snapshots", "--json", "--no-lock"]))?.last_line;
-    let listed: Vec<ListedSnapshot> =
-        serde_json::from_str(&listed).map_err(|error| OrderError::Restic(format!("its list of snapshots: {error}")))?;
+    let listed = restic.snapshots()?;
     let present = Vec::from_iter(listed.into_iter().map(|snapshot| snapshot.id).filter(|id| expired.contains(id)));
     if !present.is_empty() {
         restic.run(restic.command(["forget", "--quiet"]).args(present))?;

@@ -2,6 +2,7 @@
 //!
 //! It has mounts of its own, and its memory is not the agent's. It ends with its agent, together with all that it has started.
 
+mod copy;
 mod fetch;
 mod maintenance;
 mod passes;
@@ -37,6 +38,8 @@ const OOM_SCORE_ADJUSTMENT: &str = "1000";
 #[derive(Serialize, Deserialize)]
 pub(crate) struct HelperInput {
     pub(crate) restic: Restic,
+    /// The repository that [`Operation::Copy`] reads.
+    pub(crate) source: Option<Restic>,
     pub(crate) operation: Operation,
     pub(crate) paths: DataPaths,
     pub(crate) dumps: Vec<DumpFile>,
@@ -62,7 +65,7 @@ fn respond<T: serde::de::DeserializeOwned, R: Serialize>(work: fn(T) -> R) -> io
 }
 
 fn carry_out(input: HelperInput) -> Result<Outcome, OrderError> {
-    let HelperInput { mut restic, operation, paths, dumps, host, scratch } = input;
+    let HelperInput { mut restic, source, operation, paths, dumps, host, scratch } = input;
     // Both are a courtesy, and a container may forbid them.
     let _ = rustix::process::nice(NICENESS);
     let _ = std::fs::write("/proc/self/oom_score_adj", OOM_SCORE_ADJUSTMENT);
@@ -81,6 +84,7 @@ fn carry_out(input: HelperInput) -> Result<Outcome, OrderError> {
             parent.as_deref(),
         ),
         Operation::Verify { backup, contents, .. } => maintenance::verify(&restic, &tree, &scratch, &backup, &contents),
+        Operation::Copy { snapshot, .. } => copy::copy(&source.expect("a copy has a source"), restic, &snapshot),
         Operation::Unlock => restic.run_without_output(&mut restic.command(["unlock"])).map(|()| Outcome::Done),
         Operation::Prune { expired } => maintenance::prune(&mut restic, &expired),
         Operation::Fetch { backup, contents, suffix, mode, .. } => {

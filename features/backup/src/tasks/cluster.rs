@@ -2,7 +2,7 @@
 
 use super::{repository, step};
 use crate::client::{access, dispatch};
-use crate::error::OrderError;
+use crate::error::{OrderError, in_repository};
 use crate::order::{Operation, Order, Outcome};
 use regrow_agent::Agent;
 use regrow_control::features::data_backup::cluster::ClusterStep;
@@ -13,11 +13,11 @@ use regrow_node::clock::now;
 pub(super) async fn run(agent: Agent, due: ClusterStep) {
     tracing::debug!("cluster: step {:?} on node/{}, in {}", due.work.step(), due.node, due.repository.name);
     let result = match &due.work {
-        Work::Take { parent } => take(&agent, &due, parent.clone()).await,
-        Work::Verify(backup) => verify(&agent, &due, backup).await,
+        Work::Take { parent } => take(&agent, &due, parent.clone()).await.map_err(in_repository(&due.repository)),
+        Work::Verify(backup) => verify(&agent, &due, backup).await.map_err(in_repository(&due.repository)),
         Work::Prune(expired) => step::prune(&agent, &due.node, &due.repository, expired).await,
     };
-    let result = result.unwrap_or_else(|error| step::failure(&error, &due.repository));
+    let result = result.unwrap_or_else(|error| step::failure(&error));
     step::record(&agent, Request::ReportOfCluster(due, result)).await;
 }
 

@@ -4,11 +4,13 @@ mod cluster;
 mod images;
 pub(crate) mod leader;
 mod moving;
+mod relay;
 mod repository;
 mod restore;
 mod snapshot;
 mod step;
 mod take;
+mod verify;
 
 use crate::error::OrderError;
 use regrow_agent::Ticker;

@@ -1,15 +1,16 @@
 //! Leads one restore or move through its phases.
 
-use super::step::RECORD_RETRY;
+use super::relay::Transfer;
+use super::step::{self, RECORD_RETRY};
 use super::{POLL, images, moving, repository};
 use crate::client::{access, dispatch};
-use crate::error::OrderError;
+use crate::error::{OrderError, in_repository};
 use crate::order::{FetchMode, Operation, Order};
 use futures_util::future::try_join_all;
 use regrow_agent::Agent;
-use regrow_control::features::data_backup::Request;
 use regrow_control::features::data_backup::restore::{RestoreProgress, RestoreWork, next_work};
-use regrow_model::backup::{BackupPlace, Restore, RestorePart};
+use regrow_control::features::data_backup::{Relay, Request, StepReport};
+use regrow_model::backup::{BackupPlace, BackupStep, Restore, RestorePart};
 use regrow_model::{CauseId, Name, View};
 
 /// Ends when the restore with this cause has ended, or was replaced by another.
@@ -65,9 +66,47 @@ async fn current(agent: &Agent, name: &Name, cause: &CauseId) -> Option<(Restore
 }
 
 async fn fetch(agent: &Agent, restore: &Restore, part: &RestorePart) -> Result<(), OrderError> {
+    let wanted = part.clone();
+    if let Some(relay) = agent.report(move |snapshot| Relay::for_restore(&snapshot.view, &wanted)).await? {
+        return fetch_through_relay(agent, restore, part, &relay).await;
+    }
     if let BackupPlace::Node(holder) = &part.repository.place {
         repository::prepare(agent, holder, &part.node, &part.repository, true).await?;
     }
+    unpack(agent, restore, part).await
+}
+
+/// A damaged relay is recorded, so that the next attempt gets a new one.
+async fn fetch_through_relay(
+    agent: &Agent,
+    restore: &Restore,
+    part: &RestorePart,
+    relay: &Relay,
+) -> Result<(), OrderError> {
+    let transfer = Transfer { agent, worker: &part.node, relay, target: &part.repository };
+    let fetched = async {
+        let backup = transfer.download(&part.backup).await?;
+        let from_relay = RestorePart { repository: relay.repository.clone(), backup, ..part.clone() };
+        unpack(agent, restore, &from_relay).await.map_err(in_repository(&relay.repository))
+    };
+    match fetched.await {
+        Ok(()) => Ok(()),
+        Err(failure) if failure.is_damage() && failure.repository == relay.repository => {
+            let report = StepReport {
+                instance: part.instance.clone(),
+                app: relay.app.clone(),
+                step: BackupStep::Take,
+                request: None,
+                result: step::failure(&failure),
+            };
+            access::record(agent, Request::Report(report)).await?;
+            Err(OrderError::RelayDamaged(relay.node.clone()))
+        }
+        Err(failure) => Err(failure.error),
+    }
+}
+
+async fn unpack(agent: &Agent, restore: &Restore, part: &RestorePart) -> Result<(), OrderError> {
     let mut containers = Vec::new();
     if part.contents.values().any(|content| !content.dumps.is_empty()) {
         containers = images::pull(agent, restore, &part.node).await?;

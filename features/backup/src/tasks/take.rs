@@ -1,8 +1,9 @@
 //! Makes one backup: of running instances, or in two passes with a stop between them.
 
+use super::relay::Transfer;
 use super::{POLL, STOPPED_TIME_MAX, repository, snapshot};
 use crate::client::access;
-use crate::error::OrderError;
+use crate::error::{OrderError, RepositoryError, in_repository};
 use crate::order::{CopyMode, TakenSnapshot, Undumped};
 use regrow_agent::Agent;
 use regrow_control::features::data_backup::method::BackupMethod;
@@ -26,7 +27,37 @@ struct NewBackup {
     not_stopped: Option<OrderError>,
 }
 
-pub(super) async fn run(agent: &Agent, due: &DueStep, parent: Option<String>) -> Result<StepResult, OrderError> {
+/// The entry for the catalog.
+struct MadeBackup {
+    backup: DataBackup,
+    /// See [`StepResult::Taken`].
+    problem: Option<String>,
+}
+
+pub(super) async fn run(agent: &Agent, due: &DueStep, parent: Option<String>) -> Result<StepResult, RepositoryError> {
+    let MadeBackup { backup, problem } = match Transfer::of_step(agent, due) {
+        Some(transfer) => through_relay(&transfer, due, parent.is_some()).await?,
+        None => make(agent, due, parent).await.map_err(in_repository(&due.repository))?,
+    };
+    Ok(StepResult::Taken { repository: due.repository.clone(), backup, problem })
+}
+
+/// The instances of a worker do not wait for the target: the copy begins when they run again.
+async fn through_relay(
+    transfer: &Transfer<'_>,
+    due: &DueStep,
+    target_must_exist: bool,
+) -> Result<MadeBackup, RepositoryError> {
+    let Transfer { agent, relay, target, .. } = *transfer;
+    let prepared = repository::prepare(agent, &relay.node, &relay.node, target, target_must_exist).await;
+    prepared.map_err(in_repository(target))?;
+    let into_relay = DueStep { repository: relay.repository.clone(), relay: None, ..due.clone() };
+    let mut made = make(agent, &into_relay, relay.parent.clone()).await.map_err(in_repository(&relay.repository))?;
+    made.backup.id = transfer.upload(&made.backup.id).await?;
+    Ok(made)
+}
+
+async fn make(agent: &Agent, due: &DueStep, parent: Option<String>) -> Result<MadeBackup, OrderError> {
     repository::prepare(agent, due.maintainer(), due.node(), &due.repository, parent.is_some()).await?;
     let stops = method(agent, due).await?.stops;
     let made = if stops.is_empty() { live(agent, due, parent).await } else { stopped(agent, due, parent, stops).await };
@@ -49,7 +80,7 @@ pub(super) async fn run(agent: &Agent, due: &DueStep, parent: Option<String>) ->
         precedes_loss: Default::default(),
         verification: None,
     };
-    Ok(StepResult::Taken { repository: due.repository.clone(), backup, problem })
+    Ok(MadeBackup { backup, problem })
 }
 
 async fn method(agent: &Agent, due: &DueStep) -> Result<BackupMethod, OrderError> {

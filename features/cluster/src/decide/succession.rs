@@ -13,8 +13,8 @@ pub(crate) struct Successor<'a> {
 
 /// The name of each machine. `None`: there are more machines than there were nodes.
 ///
-/// A machine keeps its host's name if a node had that. The others get the remaining names: first those of the control nodes
-/// with data, because no worker can read an off-site backup.
+/// A machine keeps its host's name if a node had that. The others get the remaining names: first those of the control nodes,
+/// and among each kind first those with data.
 pub(crate) fn names(machines: &[Successor<'_>], old: &BTreeMap<Name, OldNode>) -> Vec<Option<Name>> {
     let mut free = Vec::from_iter(old.keys());
     free.retain(|name| machines.iter().all(|machine| machine.fixed_name != Some(name)));
@@ -28,6 +28,14 @@ pub(crate) fn names(machines: &[Successor<'_>], old: &BTreeMap<Name, OldNode>) -
     }
     let mut remaining = free.into_iter().cloned();
     names.into_iter().map(|name| name.or_else(|| remaining.next())).collect()
+}
+
+/// Whether the machine that replaces this node is a worker again. `replaced`: the lost nodes that get a machine.
+///
+/// A worker cannot load a dump, because it gets a group's secrets and files only together with an instance.
+pub(crate) fn stays_worker(node: &OldNode, replaced: &[&OldNode]) -> bool {
+    let has_control_node = replaced.iter().any(|other| !other.is_worker);
+    node.is_worker && !node.has_dumps && has_control_node
 }
 
 #[cfg(test)]
@@ -57,5 +65,16 @@ mod tests {
         check("db db", "db app");
         check("db db=one", "app db");
         check("other=one two", "other db");
+    }
+
+    #[test]
+    fn a_worker_stays_one_unless_it_must_load_a_dump_or_found_the_cluster() {
+        let control = OldNode::default();
+        let worker = OldNode { is_worker: true, ..OldNode::default() };
+        let with_dumps = OldNode { has_dumps: true, ..worker.clone() };
+        assert!(stays_worker(&worker, &[&control, &worker]));
+        assert!(!stays_worker(&control, &[&control, &worker]));
+        assert!(!stays_worker(&with_dumps, &[&control, &with_dumps]));
+        assert!(!stays_worker(&worker, &[&worker]));
     }
 }

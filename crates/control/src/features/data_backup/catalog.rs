@@ -85,7 +85,9 @@ impl TemporarySnapshot {
         for repository in catalog.repositories.iter_mut().filter(|repository| repository.address == self.repository) {
             // A worker could name one of its backups, to have that deleted.
             let is_backup = repository.backups.iter().any(|backup| backup.id == self.id);
-            if !is_backup && !repository.expired.contains(&self.id) {
+            if !is_backup {
+                // The last one is the parent in a relay.
+                repository.expired.retain(|id| *id != self.id);
                 repository.expired.push(self.id.clone());
             }
         }
@@ -140,10 +142,14 @@ impl CatalogUpdate<'_> {
                 problem.as_ref()
             }
             StepResult::Pruned(deleted) => {
+                // The hourly prunes of a relay must not put off those of the target.
+                let current = catalog.of_app(self.app.as_ref()).pop().map(|(repository, _)| repository);
+                if current.is_none_or(|current| current.expired.iter().any(|id| deleted.contains(id))) {
+                    catalog.pruned_at = now;
+                }
                 for repository in &mut catalog.repositories {
                     repository.expired.retain(|id| !deleted.contains(id));
                 }
-                catalog.pruned_at = now;
                 None
             }
             StepResult::Damaged(address, reason) => {

@@ -26,9 +26,7 @@ pub enum BackupError {
     BackupUnreachable { instance: InstanceId, node: Name },
     #[error("the data of {instance} is on {node}, which does not respond: try again when it is back or has failed")]
     DataUnreachable { instance: InstanceId, node: Name },
-    #[error(
-        "no node can take {0}: it needs a ready one within its `placement`, and a control node for a dump or an off-site backup"
-    )]
+    #[error("no node can take {0}: it needs a ready one within its `placement`, and a control node for a dump")]
     NoNode(InstanceId),
     #[error("the data of {0} is not restored yet: run `regrow backup restore --lost` for its app")]
     AwaitsRestore(InstanceId),

@@ -16,6 +16,8 @@ mod cluster_tests;
 mod error;
 pub mod method;
 pub mod recovery;
+#[cfg(test)]
+mod relay_tests;
 mod repository;
 mod request;
 pub mod restore;
@@ -30,7 +32,7 @@ mod work;
 
 pub use catalog::{StepReport, StepResult, TemporarySnapshot};
 pub use error::BackupError;
-pub use repository::may_use_repository;
+pub use repository::{Relay, may_use_repository};
 pub use request::Request;
 pub(crate) use restore::hold_reason;
 pub use slot::{DataSlot, DataSource, Selection, settings};

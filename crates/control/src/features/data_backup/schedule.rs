@@ -1,8 +1,9 @@
 //! The step that is due for each slot.
 
+use super::repository::{self, Relay};
 use super::slot::{self, DataSlot, is_gone, responds};
 use super::work::{Work, prune_interval, retry_at, verification_due};
-use super::{repository, restore, status};
+use super::{restore, status};
 use crate::features::span;
 use regrow_model::backup::{BackupCatalog, BackupPlace, BackupStep, DataBackup, Repository, RepositoryAddress};
 use regrow_model::spec::Backups;
@@ -32,6 +33,8 @@ pub struct DueStep {
     pub slot: DataSlot,
     /// The repository that it works on.
     pub repository: RepositoryAddress,
+    /// Only for the off-site repository of a worker.
+    pub relay: Option<Relay>,
     /// The work.
     pub work: Work,
     /// The request that it serves.
@@ -83,7 +86,10 @@ impl DueStep {
 
     /// The control node that creates, verifies and prunes the repository.
     pub fn maintainer(&self) -> &Name {
-        self.repository.maintainer(&self.slot.node)
+        match &self.relay {
+            Some(relay) => &relay.node,
+            None => self.repository.maintainer(&self.slot.node),
+        }
     }
 }
 
@@ -108,22 +114,31 @@ impl SlotPlanner<'_> {
     }
 
     fn prune(&self) -> Option<DueStep> {
-        let needs_pruning = |repository: &&Repository| {
-            !repository.expired.is_empty() && !repository.is_damaged && self.is_maintained(repository)
-        };
-        // An earlier repository comes first, because the current one always has more.
-        let repository = self.catalog.repositories.iter().find(needs_pruning)?;
-        // A repository without backups has only the snapshots of a move.
-        let interval = if repository.backups.is_empty() { Duration::ZERO } else { prune_interval(self.settings) };
-        let regular = self.catalog.pruned_at.after(interval);
-        self.step(repository.address.clone(), Work::Prune(repository.expired.clone()), Some(regular))
+        let next = repository::next(self.view, self.slot, self.settings);
+        let relay = Relay::between(self.view, self.slot, &self.slot.node, &next);
+        let is_kept = |id: &&String| relay.as_ref().is_some_and(|relay| relay.parent.as_ref() == Some(*id));
+        let prunable = self.catalog.repositories.iter().filter(|repository| !repository.is_damaged);
+        let candidates = prunable.filter(|repository| self.is_maintained(repository)).filter_map(|repository| {
+            let expired = Vec::from_iter(repository.expired.iter().filter(|id| !is_kept(id)).cloned());
+            (!expired.is_empty()).then(|| (self.prune_due(repository), repository, expired))
+        });
+        let (at, repository, expired) = candidates.min_by_key(|(at, ..)| *at)?;
+        self.step(repository.address.clone(), Work::Prune(expired), Some(at))
+    }
+
+    /// The repository with the newest backup always has expired ones, so it has an interval. All others are pruned at once.
+    fn prune_due(&self, repository: &Repository) -> Time {
+        let is_current = self.backups.last().is_some_and(|(current, _)| current.address == repository.address);
+        let interval = if is_current { prune_interval(self.settings) } else { Duration::ZERO };
+        self.catalog.pruned_at.after(interval)
     }
 
     /// `regular`: when it is due without a request or a failure; `None`: only a request starts it.
     fn step(&self, repository: RepositoryAddress, work: Work, regular: Option<Time>) -> Option<DueStep> {
         let kind = work.step();
         let request = self.catalog.requested.get(&kind).copied();
-        let step = DueStep { slot: self.slot.clone(), repository, work, request, at: Time::default() };
+        let relay = Relay::between(self.view, self.slot, &self.slot.node, &repository);
+        let step = DueStep { slot: self.slot.clone(), repository, relay, work, request, at: Time::default() };
         // A user gets the reason if the node does not respond.
         if request.is_some() {
             return Some(step);
@@ -143,9 +158,7 @@ impl SlotPlanner<'_> {
     fn is_maintained(&self, repository: &Repository) -> bool {
         match &repository.address.place {
             BackupPlace::Node(node) => responds(self.view, node),
-            BackupPlace::Offsite(target) => {
-                self.settings.to.as_ref() == Some(target) && !self.view.is_worker(&self.slot.node)
-            }
+            BackupPlace::Offsite(target) => self.settings.to.as_ref() == Some(target),
         }
     }
 

@@ -188,12 +188,8 @@ pub(super) fn hint_for(view: &View, slot: &DataSlot) -> Option<String> {
 }
 
 fn notes(view: &View, place: &BackupPlace, newest: &DataBackup) -> Vec<String> {
-    let has_target = slot::settings(view).to.is_some();
     let of_place = match place {
         BackupPlace::Node(node) if slot::is_gone(view, node) => Some("out of reach, because its node is not there"),
-        BackupPlace::Node(_) if has_target && view.is_worker(&newest.node) => {
-            Some("not off-site: the backups of a worker stay on a control node")
-        }
         BackupPlace::Node(node) if *node == newest.node => {
             Some("on the same node as the data, so it protects only against mistakes: set `backups.to`")
         }

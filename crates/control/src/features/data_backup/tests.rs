@@ -56,7 +56,7 @@ pub(super) fn home(world: &World, slot: &str) -> Name {
     world.view.data[&id(slot)].node.clone()
 }
 
-fn due(world: &World) -> Vec<DueStep> {
+pub(super) fn due(world: &World) -> Vec<DueStep> {
     schedule::plan(&world.view, world.now).due
 }
 
@@ -86,7 +86,7 @@ pub(super) fn work(world: &mut World, files: u64, integrity: Integrity) {
     }
 }
 
-fn backup(world: &World, slot: &DataSlot, files: u64) -> DataBackup {
+pub(super) fn backup(world: &World, slot: &DataSlot, files: u64) -> DataBackup {
     let content = |source: &DataSource| BackupContent {
         path: source.path.clone(),
         files,

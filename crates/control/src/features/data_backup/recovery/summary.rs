@@ -1,6 +1,6 @@
 //! The description of a cluster in its backups.
 
-use super::super::restore::{BackupChoice, candidates};
+use super::super::restore::{BackupChoice, candidates, newest_usable};
 use super::super::slot::{self, DataSlot, is_gone};
 use regrow_model::backup::BackupPlace;
 use regrow_model::spec::{Provider, TextOrSecret};
@@ -59,6 +59,8 @@ pub struct OldNode {
     pub is_worker: bool,
     /// It had the data of an instance.
     pub has_data: bool,
+    /// The newest backup of some of that data has the dump of a database.
+    pub has_dumps: bool,
     /// It had Docker, and the cluster has containers.
     pub needs_docker: bool,
     /// Its tags, for placement.
@@ -74,10 +76,12 @@ impl ClusterSummary {
         let members = view.members.iter().filter(|(_, member)| member.agent && member.standing != Standing::Left);
         let names = view.nodes.keys().chain(members.map(|(name, _)| name)).chain(slots.iter().map(|slot| &slot.node));
         let has_containers = view.groups.values().any(|group| group.spec.provider == Provider::Docker);
+        let has_dumps = |slot: &DataSlot| newest_usable(view, slot).is_some_and(|(_, backup)| backup.has_dumps());
         let node = |name: &Name| OldNode {
             http: view.nodes.get(name).and_then(|node| node.http.clone()),
             is_worker: view.is_worker(name),
             has_data: slots.iter().any(|slot| slot.node == *name),
+            has_dumps: slots.iter().any(|slot| slot.node == *name && has_dumps(slot)),
             needs_docker: has_containers && has_docker(view, name),
             tags: view.tags(name).cloned().unwrap_or_default(),
         };

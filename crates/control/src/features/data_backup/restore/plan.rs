@@ -7,7 +7,7 @@ use super::copy::OriginalApp;
 use super::{pins, target};
 use crate::features::data::listing::DataUse;
 use crate::features::{data, release_files};
-use regrow_model::backup::{BackupContent, BackupPlace, DataBackup, Integrity, RestorePart, short_id};
+use regrow_model::backup::{BackupContent, DataBackup, Integrity, RestorePart, short_id};
 use regrow_model::{Digest, InstanceId, Kind, Name, Ref, View};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -131,10 +131,9 @@ fn add_part(
 ) -> Result<(), BackupError> {
     check_reachable(view, &slot.id, &repository.address)?;
     let users = users_of(view, &slot.node, &Vec::from_iter(contents.keys()));
-    let is_offsite = matches!(repository.address.place, BackupPlace::Offsite(_));
     let node = if is_gone(view, &slot.node) {
         // A worker gets the secrets and the files for loading a dump only with the instance.
-        let node = new_node(view, request, (&users, &slot.node), is_offsite || backup.has_dumps(), plan);
+        let node = new_node(view, request, (&users, &slot.node), backup.has_dumps(), plan);
         let node = node.ok_or(BackupError::NoNode(slot.id.clone()))?;
         for warning in pins::warnings(view, &users, &slot.node, &node) {
             if !plan.warnings.contains(&warning) {
@@ -145,8 +144,6 @@ fn add_part(
         node
     } else if !responds(view, &slot.node) {
         return Err(BackupError::DataUnreachable { instance: slot.id.clone(), node: slot.node.clone() });
-    } else if is_offsite && view.is_worker(&slot.node) {
-        return Err(BackupError::NoNode(slot.id.clone()));
     } else {
         slot.node.clone()
     };
@@ -168,7 +165,7 @@ fn add_part(
     Ok(())
 }
 
-/// The node for slots that share data. `needs_control_node`: a worker cannot get the backup, or cannot load it.
+/// The node for slots that share data. `needs_control_node`: a worker cannot load the backup.
 fn new_node(
     view: &View,
     request: &RestoreRequest,

@@ -90,7 +90,7 @@ pub(super) fn for_move(
         let arriving = planned.iter().filter(|(_, to)| to == node).map(|(id, _)| id);
         let there = Vec::from_iter(view.assignments.ids_on(node).chain(arriving));
         let replicas = there.iter().filter(|id| users.iter().any(|user| user.group == id.group)).count();
-        // The backups of a worker are not off-site, so data stays on its kind of node.
+        // Workers are trusted less, so data stays on its kind of node.
         (replicas, view.is_worker(node) != view.is_worker(from), there.len())
     });
     reasons.truncate(REASONS_MAX);

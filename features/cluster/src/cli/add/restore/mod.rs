@@ -284,10 +284,12 @@ fn as_successors(
         host_name: &remote.machine.host_name,
     });
     let names = succession::names(&Vec::from_iter(successors), &cluster.nodes);
+    let replaced = Vec::from_iter(names.iter().flatten().filter_map(|name| cluster.nodes.get(name)));
+    let role = |old| if succession::stays_worker(old, &replaced) { Role::Worker } else { Role::Control };
     let any_needs_docker = cluster.nodes.values().any(|node| node.needs_docker);
     for (request, name) in requests.iter_mut().zip(names) {
         let old = name.as_ref().and_then(|name| cluster.nodes.get(name));
-        request.role = old.filter(|old| !old.is_worker).map(|_| Role::Control);
+        request.role = old.map(role);
         request.tags = old.iter().flat_map(|old| &old.tags).map(|(name, value)| format!("{name}={value}")).collect();
         request.needs_docker = old.map_or(any_needs_docker, |old| old.needs_docker);
         request.name = name;

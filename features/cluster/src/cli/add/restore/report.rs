@@ -1,6 +1,6 @@
 //! The plan of `cluster restore`, and its last words.
 
-use super::super::Candidate;
+use super::super::{Candidate, Role};
 use regrow_backup::cluster::BackupSearch;
 use regrow_client::exit::plain;
 use regrow_client::format::between;
@@ -43,6 +43,13 @@ pub(super) fn warnings(search: &BackupSearch, candidates: &[Candidate]) -> Vec<S
             format!("regrow group move {slot} --to NODE")
         };
         warnings.push(format!("{slot} has no backup there. It waits until `{command}` starts it without its data."));
+    }
+    for candidate in candidates.iter().filter(|candidate| candidate.role == Role::Control) {
+        let name = &candidate.plan.node;
+        let Some(old) = cluster.nodes.get(name).filter(|old| old.is_worker) else { continue };
+        let why =
+            if old.has_dumps { "it must load the dump of a database" } else { "no machine replaces a control node" };
+        warnings.push(format!("{name} was a worker. It becomes a control node, with all secrets, because {why}."));
     }
     let left_out = Vec::from_iter(cluster.nodes.keys().filter(|name| !is_replaced(name)).map(Name::as_str));
     if !left_out.is_empty() {

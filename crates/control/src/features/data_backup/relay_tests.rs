@@ -1,0 +1,86 @@
+//! The off-site backups of a worker.
+
+use super::schedule::DueStep;
+use super::tests::{DB, HOUR, backup, due, home, of_group, request, running};
+use super::*;
+use crate::world::{World, id};
+use regrow_model::backup::{BackupPlace, BackupStep, Integrity, Verification};
+use regrow_model::key::Record;
+use regrow_model::observed;
+
+/// The slot `db-0` is on the only worker.
+fn with_worker() -> World {
+    let mut world = running(3, "backups: {to: /nas, keep: {last: 2, hourly: 0, daily: 0, monthly: 0}}", DB);
+    let node = home(&world, "db-0");
+    let record = observed::Node { worker: true, ..(*world.view.nodes[&node]).clone() };
+    world.put(Record::Node(node, record));
+    world
+}
+
+fn report(world: &mut World, step: BackupStep, result: StepResult) {
+    let report = StepReport { instance: id("db-0"), app: None, step, request: None, result };
+    request(world, Request::Report(report)).expect("it is recorded");
+}
+
+/// Does all that is due an hour later, and returns those steps. A snapshot in the relay is named `relayed-HOUR`.
+fn next_hour(world: &mut World, hour: usize) -> Vec<DueStep> {
+    world.now = world.now.after(HOUR);
+    let mut done = Vec::new();
+    while let Some(due) = due(world).pop() {
+        let result = match &due.work {
+            Work::Take { .. } => {
+                let Relay { instance, app, repository, .. } = due.relay.clone().expect("a relay");
+                let snapshot = TemporarySnapshot { instance, app, repository, id: format!("relayed-{hour}") };
+                request(world, Request::Expire(snapshot)).expect("it is recorded");
+                let backup = backup(world, &due.slot, 10);
+                StepResult::Taken { repository: due.repository.clone(), backup, problem: None }
+            }
+            Work::Verify(backup) => {
+                let verification = Verification { at: world.now, integrity: Integrity::Intact };
+                StepResult::Verified { backup: backup.id.clone(), verification, problem: None }
+            }
+            Work::Prune(expired) => StepResult::Pruned(expired.clone()),
+        };
+        report(world, due.work.step(), result);
+        done.push(due);
+    }
+    done
+}
+
+fn is_offsite(step: &DueStep) -> bool {
+    matches!(step.repository.place, BackupPlace::Offsite(_))
+}
+
+#[test]
+fn a_relay_keeps_only_its_last_snapshot_and_the_target_is_still_pruned_daily() {
+    let mut world = with_worker();
+    let worker = home(&world, "db-0");
+    next_hour(&mut world, 0);
+    let mut prunes_of_target = 0;
+    for hour in 1..=72 {
+        let steps = next_hour(&mut world, hour);
+        let previous = format!("relayed-{}", hour - 1);
+        let take = steps.iter().find(|step| step.work.step() == BackupStep::Take).expect("a backup");
+        assert!(is_offsite(take));
+        assert_eq!(take.relay.as_ref().and_then(|relay| relay.parent.as_ref()), Some(&previous));
+        assert!(steps.iter().any(|step| step.work == Work::Prune(vec![previous.clone()])), "{steps:?}");
+        assert!(steps.iter().all(|step| (*step.node() == worker) == (step == take)));
+        prunes_of_target += steps.iter().filter(|step| is_offsite(step) && matches!(step.work, Work::Prune(_))).count();
+    }
+    assert_eq!(prunes_of_target, 3);
+}
+
+#[test]
+fn a_damaged_relay_is_replaced_and_the_backups_stay_usable() {
+    let mut world = with_worker();
+    let worker = home(&world, "db-0");
+    let first = next_hour(&mut world, 0).remove(0).relay.expect("a relay");
+    report(&mut world, BackupStep::Take, StepResult::Damaged(first.repository, "it is damaged".to_owned()));
+
+    let plan = restore::plan(&world.view, &of_group("db")).expect("a plan");
+    assert_eq!(plan.parts[0].node, worker);
+    assert_eq!(plan.warnings, Vec::<String>::new());
+    let second = Relay::for_restore(&world.view, &plan.parts[0]).expect("a relay");
+    assert_eq!(second.repository.name, "db-0.2");
+    assert_eq!(second.parent, None);
+}
