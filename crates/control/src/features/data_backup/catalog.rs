@@ -125,12 +125,16 @@ impl CatalogUpdate<'_> {
     }
 
     /// Returns the problem, if there is one.
-    fn apply(&self, view: &View, catalog: &mut BackupCatalog, now: Time) -> Option<&String> {
+    fn apply(&self, view: &View, catalog: &mut BackupCatalog, now: Time) -> Option<&str> {
         match self.result {
+            // A worker could have an old backup listed as a new one, which would then expire early.
+            StepResult::Taken { repository, backup, .. } if is_earlier_snapshot(catalog, repository, &backup.id) => {
+                Some("its node has named an earlier snapshot instead of a new one; check that node")
+            }
             StepResult::Taken { repository, backup, problem } => {
                 self.add(catalog, repository, backup);
                 self.expire(view, catalog);
-                problem.as_ref()
+                problem.as_deref()
             }
             StepResult::Verified { backup: id, verification, problem } => {
                 for repository in &mut catalog.repositories {
@@ -139,7 +143,7 @@ impl CatalogUpdate<'_> {
                         repository.is_damaged |= verification.integrity == Integrity::Damaged;
                     }
                 }
-                problem.as_ref()
+                problem.as_deref()
             }
             StepResult::Pruned(deleted) => {
                 // The hourly prunes of a relay must not put off those of the target.
@@ -184,7 +188,8 @@ impl CatalogUpdate<'_> {
         let kept = retention::kept(&backups, slot::settings(view).keep);
         for repository in catalog.repositories.iter_mut().filter(|repository| repository.app == self.app) {
             let expired = repository.backups.extract_if(.., |backup| !kept.contains(&backup.id));
-            repository.expired.extend(expired.map(|backup| backup.id));
+            // The last one stays the last: it is the parent in a relay.
+            repository.expired.splice(..0, expired.map(|backup| backup.id));
         }
     }
 
@@ -192,11 +197,11 @@ impl CatalogUpdate<'_> {
     fn note_failure(
         &self,
         catalog: &mut BackupCatalog,
-        problem: Option<&String>,
+        problem: Option<&str>,
         now: Time,
     ) -> Option<(EventKind, String)> {
         let before = catalog.failures.remove(&self.step);
-        let Some(reason) = problem.map(|reason| truncated_output(reason)) else {
+        let Some(reason) = problem.map(truncated_output) else {
             let failures = counted(before?.count as usize, "failure");
             return Some((EventKind::BackupRecovered, format!("can {} again, after {failures}", self.action)));
         };
@@ -227,6 +232,15 @@ fn list_repository(catalog: &mut BackupCatalog, address: &RepositoryAddress, app
             expired: Vec::new(),
         });
     }
+}
+
+/// The newest backup does not count, because its report can be repeated.
+fn is_earlier_snapshot(catalog: &BackupCatalog, address: &RepositoryAddress, id: &String) -> bool {
+    let Some(repository) = catalog.repositories.iter().find(|repository| repository.address == *address) else {
+        return false;
+    };
+    let mut earlier_backups = repository.backups.iter().rev().skip(1);
+    repository.expired.contains(id) || earlier_backups.any(|backup| backup.id == *id)
 }
 
 /// The details after it can differ in each attempt.

@@ -1,10 +1,10 @@
 //! The off-site backups of a worker.
 
 use super::schedule::DueStep;
-use super::tests::{DB, HOUR, backup, due, home, of_group, request, running};
+use super::tests::{DB, HOUR, apply, backup, due, home, of_group, request, running, work};
 use super::*;
 use crate::world::{World, id};
-use regrow_model::backup::{BackupPlace, BackupStep, Integrity, Verification};
+use regrow_model::backup::{BackupPlace, BackupStep, DataBackup, Integrity, Verification};
 use regrow_model::key::Record;
 use regrow_model::observed;
 
@@ -83,4 +83,37 @@ fn a_damaged_relay_is_replaced_and_the_backups_stay_usable() {
     let second = Relay::for_restore(&world.view, &plan.parts[0]).expect("a relay");
     assert_eq!(second.repository.name, "db-0.2");
     assert_eq!(second.parent, None);
+}
+
+#[test]
+fn a_worker_cannot_report_an_earlier_backup_as_a_new_one() {
+    let mut world = with_worker();
+    for hour in 0..2 {
+        next_hour(&mut world, hour);
+    }
+    let before = world.view.data_backups[&id("db-0")].repositories.clone();
+    let oldest = listing(&world.view, &Selection::default(), world.now).backups.remove(0);
+    let backup = DataBackup { at: world.now.after(HOUR), ..oldest.backup };
+    report(&mut world, BackupStep::Take, StepResult::Taken { repository: oldest.repository, backup, problem: None });
+
+    let after = &world.view.data_backups[&id("db-0")];
+    assert_eq!(after.repositories, before);
+    assert!(after.failures[&BackupStep::Take].reason.contains("an earlier snapshot"));
+}
+
+#[test]
+fn the_backups_from_before_the_target_expire_without_the_parent_in_their_repository() {
+    let mut world = with_worker();
+    let keep = "keep: {last: 2, hourly: 0, daily: 0, monthly: 0}";
+    apply(&mut world, &format!("backups: {{{keep}}}"), DB);
+    for _ in 0..2 {
+        world.now = world.now.after(HOUR);
+        work(&mut world, 10, Integrity::Intact);
+    }
+    apply(&mut world, &format!("backups: {{to: /nas, {keep}}}"), DB);
+    next_hour(&mut world, 0);
+    for hour in 1..4 {
+        let relay = next_hour(&mut world, hour).into_iter().find_map(|step| step.relay).expect("a relay");
+        assert_eq!(relay.parent, Some(format!("relayed-{}", hour - 1)));
+    }
 }
