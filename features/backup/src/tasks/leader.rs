@@ -29,8 +29,8 @@ const STEPS_ON_NODE_MAX: usize = 2;
 #[derive(Default)]
 struct Running {
     tasks: TaskSet,
-    /// At most one for each slot, with the node that runs restic.
-    steps: BTreeMap<InstanceId, (Name, AbortHandle)>,
+    /// At most one for each slot, with the nodes that run restic for it.
+    steps: BTreeMap<InstanceId, (Vec<Name>, AbortHandle)>,
     restores: BTreeMap<Name, (CauseId, AbortHandle)>,
     /// The step for the backups of the cluster itself.
     of_cluster: Option<AbortHandle>,
@@ -127,13 +127,15 @@ impl Running {
 
     async fn start_steps(&mut self, agent: &Agent, schedule: Schedule) {
         for due in schedule.due {
-            let on_node = self.steps.values().filter(|(node, _)| node == due.node()).count();
-            if self.steps.contains_key(&due.slot.id) || self.steps.len() >= STEPS_MAX || on_node >= STEPS_ON_NODE_MAX {
+            let relay = due.relay.as_ref().map(|relay| &relay.node);
+            let nodes = Vec::from_iter(std::iter::once(due.node()).chain(relay).cloned());
+            let steps_on = |node| self.steps.values().filter(|(used, _)| used.contains(node)).count();
+            let has_busy_node = nodes.iter().any(|node| steps_on(node) >= STEPS_ON_NODE_MAX);
+            if self.steps.contains_key(&due.slot.id) || self.steps.len() >= STEPS_MAX || has_busy_node {
                 continue;
             }
             let id = due.slot.id.clone();
-            let node = due.node().clone();
-            self.steps.insert(id, (node, self.tasks.spawn(step::run(agent.clone(), due))));
+            self.steps.insert(id, (nodes, self.tasks.spawn(step::run(agent.clone(), due))));
         }
         for (slot, reason) in schedule.overdue {
             step::report_overdue(agent, slot, reason).await;
