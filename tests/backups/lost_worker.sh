@@ -20,3 +20,11 @@ has 'n3 .*joins as a worker.*is restored on 2 nodes' regrow cluster restore --fr
 is first note shop 'cat notes/shop'
 is '' find m5 -name master.key
 has "shop-web-0 is made.*on $PWD/nas" regrow backup now
+
+echo '--- a backup whose files the index of the target has lost is damaged, and the relay is not'
+ls nas/shop-web-0/index >earlier-indexes
+note shop 'echo second >notes/more'
+regrow backup now
+xargs -I {} rm nas/shop-web-0/index/{} <earlier-indexes
+has 'the backup is damaged.*not found' exits 1 regrow backup restore --app shop --yes
+is second note shop 'cat notes/more'

@@ -42,6 +42,19 @@ sql 'drop table orders'
 has 'A separate PostgreSQL loads its dump first, on n2' backup restore --yes
 soon is 7 sql 'select id from orders'
 
+echo '--- a damaged snapshot at the target does not keep another one from being restored'
+first=$(backup ls --json | jq -er '.backups[0].id')
+sql 'update orders set id = 8'
+backup now
+second=$(backup ls --json | jq -er '.backups[1].id')
+cp -a "nas/shop-db-0/snapshots/$second" intact-snapshot
+shred --force --exact --iterations 1 "nas/shop-db-0/snapshots/$second"
+rm -r n1/data-backups/cache
+backup restore --backup "$first" --yes
+soon is 7 sql 'select id from orders'
+cp -a intact-snapshot "nas/shop-db-0/snapshots/$second"
+
 echo '--- a test restore reads the target, although the relay has the same content'
+backup now
 find nas/shop-db-0/data -type f -exec shred --force --exact --iterations 1 {} +
 has "the backup is damaged.*on $PWD/nas" exits 1 backup verify

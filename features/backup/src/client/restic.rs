@@ -35,11 +35,14 @@ const ERROR_LINES_MAX: usize = 6;
 const ERROR_LINE_BYTES_MAX: usize = 400;
 
 /// restic has no exit code for these, only words.
-const SIGNS_OF_DAMAGE: [&str; 6] = [
+const SIGNS_OF_DAMAGE: [&str; 9] = [
     "ciphertext verification failed",
     "wrong data returned",
     "invalid data returned",
     "not found in repository",
+    "not found in the index",
+    "Unknown blob",
+    "> not found",
     "> does not exist",
     "no matching ID found",
 ];
@@ -149,8 +152,9 @@ impl Restic {
         self.secrets.extend_from_slice(&source.secrets);
     }
 
-    pub(crate) fn snapshots(&self) -> Result<Vec<ListedSnapshot>, OrderError> {
-        let listed = self.run(&mut self.command(["snapshots", "--json", "--no-lock"]))?.last_line;
+    /// Lists the snapshot with this id, or else all.
+    pub(crate) fn snapshots(&self, id: Option<&str>) -> Result<Vec<ListedSnapshot>, OrderError> {
+        let listed = self.run(self.command(["snapshots", "--json", "--no-lock"]).args(id))?.last_line;
         serde_json::from_str(&listed).map_err(|error| OrderError::Restic(format!("its list of snapshots: {error}")))
     }
 

@@ -68,7 +68,7 @@ pub(super) fn verify(
 pub(super) fn prune(restic: &mut Restic, expired: &[String]) -> Result<Outcome, OrderError> {
     restic.use_reserve();
     // An interrupted run may have forgotten some already.
-    let listed = restic.snapshots()?;
+    let listed = restic.snapshots(None)?;
     let present = Vec::from_iter(listed.into_iter().map(|snapshot| snapshot.id).filter(|id| expired.contains(id)));
     if !present.is_empty() {
         restic.run(restic.command(["forget", "--quiet"]).args(present))?;

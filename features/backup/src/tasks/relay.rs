@@ -49,7 +49,11 @@ impl<'a> Transfer<'a> {
         let node = &self.relay.node;
         let source = access::of_node(self.agent, node, from).await.map_err(in_repository(from))?;
         let operation = Operation::Copy { from: source, snapshot: snapshot.to_owned() };
-        match dispatch::operate(self.agent, node, to, operation).await {
+        let outcome = dispatch::operate(self.agent, node, to, operation).await;
+        if matches!(outcome, Err(OrderError::Full(_))) {
+            repository::free_unused_room(self.agent, node, to).await;
+        }
+        match outcome {
             Ok(Outcome::Copied(id)) => Ok(id),
             Ok(_) => Err(in_repository(to)(OrderError::Node { node: node.clone(), why: "it names no copy".into() })),
             Err(OrderError::InSource(error)) => Err(in_repository(from)(*error)),

@@ -1,4 +1,4 @@
-//! Prepares a repository for the node that is to use it.
+//! Prepares a repository for the node that is to use it, and cleans up after that node.
 
 use crate::client::{access, dispatch};
 use crate::error::OrderError;
@@ -22,4 +22,12 @@ pub(super) async fn prepare(
     let key = access::recovery_key(agent).await?;
     let worker_password = is_worker.then(|| access::worker_password(&key, repository));
     dispatch::operate(agent, maintainer, repository, Operation::Prepare { must_exist, worker_password }).await.map(drop)
+}
+
+/// The part that a snapshot has written before it ran out of room would keep the disk nearly full.
+pub(super) async fn free_unused_room(agent: &Agent, maintainer: &Name, repository: &RepositoryAddress) {
+    let operation = Operation::Prune { expired: Vec::new() };
+    if let Err(error) = dispatch::operate(agent, maintainer, repository, operation).await {
+        tracing::warn!("repository {}: cannot delete the files of an unfinished snapshot: {error}", repository.name);
+    }
 }

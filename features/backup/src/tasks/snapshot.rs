@@ -1,5 +1,6 @@
 //! Has a node make a snapshot of a slot's data, and checks its report.
 
+use super::repository;
 use crate::client::{access, dispatch};
 use crate::error::OrderError;
 use crate::order::{CopyMode, Operation, Order, Outcome, TakenSnapshot};
@@ -27,7 +28,7 @@ pub(super) async fn take(
         outcome = dispatch::operate(agent, &slot.node, repository, operation).await;
     }
     if matches!(outcome, Err(OrderError::Full(_))) {
-        free_unused_room(agent, slot, repository).await;
+        repository::free_unused_room(agent, repository.maintainer(&slot.node), repository).await;
     }
     let taken = match outcome? {
         Outcome::Taken(taken) if is_valid(&taken) => taken,
@@ -60,14 +61,6 @@ async fn check_data(agent: &Agent, slot: &DataSlot) -> Result<(), OrderError> {
     let checked = slot.clone();
     let expected = agent.report(move |snapshot| checked.expected_data(&snapshot.view)).await?;
     dispatch::send(agent, &slot.node, Order::CheckData { instance: slot.id.clone(), expected }).await.map(drop)
-}
-
-/// The part that a snapshot has written before it ran out of room would keep the disk nearly full.
-async fn free_unused_room(agent: &Agent, slot: &DataSlot, repository: &RepositoryAddress) {
-    let operation = Operation::Prune { expired: Vec::new() };
-    if let Err(error) = dispatch::operate(agent, repository.maintainer(&slot.node), repository, operation).await {
-        tracing::warn!("{}: cannot delete the files of its unfinished snapshot: {error}", slot.id);
-    }
 }
 
 fn is_valid(taken: &TakenSnapshot) -> bool {
