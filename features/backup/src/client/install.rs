@@ -3,10 +3,13 @@
 use super::folder::{BackupFolder, create_private};
 use crate::error::{OrderError, cannot};
 use regrow_build::conda::Channel;
+use regrow_node::exec::base_environment;
 use regrow_node::{blocking, program};
+use std::ffi::OsStr;
 use std::fmt::Display;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 use tokio::sync::Mutex;
 
 /// Earlier ones cannot leave out an extended attribute in a restore.
@@ -16,25 +19,60 @@ const INSTALLED_NAME: &str = "restic-0.18";
 const INSTALL_TIME_MAX: Duration = Duration::from_secs(600);
 /// The variables of the agent that the installer and restic get.
 pub(crate) const PROXY_VARIABLES: [&str; 5] = ["https_proxy", "HTTPS_PROXY", "http_proxy", "no_proxy", "NO_PROXY"];
+const EXECUTABLE_BITS: u32 = 0o111;
 
-static INSTALLING: Mutex<()> = Mutex::const_new(());
+/// Its lock also lets only one installation run at a time.
+static SYSTEM_RESTIC: Mutex<SystemRestic> = Mutex::const_new(SystemRestic { accepted: None });
+
+/// The restic in the agent's `PATH`. Asking for its version takes 30 ms, so each file is accepted only once.
+struct SystemRestic {
+    accepted: Option<ProgramFile>,
+}
+
+/// An upgrade or a downgrade of a program changes this.
+#[derive(Clone, PartialEq, Eq)]
+struct ProgramFile {
+    path: PathBuf,
+    bytes: u64,
+    modified: SystemTime,
+}
 
 /// The program to run. `mirror`: see `runtimes.mirror`.
 pub(crate) async fn restic(folder: &BackupFolder, mirror: Option<&str>) -> Result<PathBuf, OrderError> {
-    let _turn = INSTALLING.lock().await;
+    let mut system = SYSTEM_RESTIC.lock().await;
     let installed = folder.programs().join(INSTALLED_NAME);
     if installed.exists() {
         return Ok(installed);
     }
-    if has_recent_restic().await {
-        return Ok("restic".into());
+    if let Some(program) = system.find_recent(base_environment()["PATH"].as_ref()).await {
+        return Ok(program);
     }
     install(folder, &Channel::new(mirror), &installed).await?;
     Ok(installed)
 }
 
-async fn has_recent_restic() -> bool {
-    let output = program::output(program::command("restic").arg("version"), &[], program::LOCAL_TIMEOUT).await;
+impl SystemRestic {
+    async fn find_recent(&mut self, search_path: &OsStr) -> Option<PathBuf> {
+        let folders = std::env::split_paths(search_path).filter(|folder| folder.is_absolute());
+        let found = folders.map(|folder| folder.join("restic")).find_map(ProgramFile::at)?;
+        if self.accepted.as_ref() != Some(&found) && !has_recent_version(&found.path).await {
+            return None;
+        }
+        self.accepted = Some(found.clone());
+        Some(found.path)
+    }
+}
+
+impl ProgramFile {
+    fn at(path: PathBuf) -> Option<ProgramFile> {
+        let file = path.metadata().ok().filter(|file| file.is_file() && file.mode() & EXECUTABLE_BITS != 0)?;
+        Some(ProgramFile { path, bytes: file.len(), modified: file.modified().ok()? })
+    }
+}
+
+async fn has_recent_version(restic: &Path) -> bool {
+    let mut command = program::command(&restic.to_string_lossy());
+    let output = program::output(command.arg("version"), &[], program::LOCAL_TIMEOUT).await;
     output.is_ok_and(|output| is_recent(&String::from_utf8_lossy(&output)))
 }
 
@@ -78,6 +116,26 @@ async fn install(folder: &BackupFolder, channel: &Channel, destination: &Path) -
 
 #[cfg(test)]
 mod tests {
+    #[tokio::test]
+    async fn the_version_is_read_again_only_when_the_program_has_changed() {
+        let folder = tempfile::tempdir().unwrap();
+        let program = folder.path().join("restic");
+        let put = |version: &str| {
+            let script = format!("#!/bin/sh\necho run >>\"$0.runs\"\necho restic {version}\n");
+            regrow_sys::file::replace(&program, script.as_bytes(), 0o755).unwrap();
+        };
+        let search_path = folder.path().as_os_str();
+        let mut system = super::SystemRestic { accepted: None };
+
+        put("0.18.1");
+        for _ in 0..2 {
+            assert_eq!(system.find_recent(search_path).await, Some(program.clone()));
+        }
+        assert_eq!(std::fs::read_to_string(program.with_extension("runs")).unwrap(), "run\n");
+        put("0.9.6");
+        assert_eq!(system.find_recent(search_path).await, None);
+    }
+
     #[test]
     fn only_a_recent_restic_of_the_node_is_used() {
         for (output, expected) in [
