@@ -152,6 +152,16 @@ impl Restic {
         self.secrets.extend_from_slice(&source.secrets);
     }
 
+    /// Creates the repository, and its bucket if that is missing.
+    pub(crate) fn init(&self) -> Result<ResticOutput, OrderError> {
+        let init = || self.run(&mut self.command(["init"]));
+        match init() {
+            // The first backups of a cluster begin together, and only one of them can create the bucket.
+            Err(OrderError::Restic(text)) if text.contains("client.MakeBucket") => init(),
+            result => result,
+        }
+    }
+
     /// Lists the snapshot with this id, or else all.
     pub(crate) fn snapshots(&self, id: Option<&str>) -> Result<Vec<ListedSnapshot>, OrderError> {
         let listed = self.run(self.command(["snapshots", "--json", "--no-lock"]).args(id))?.last_line;
@@ -363,6 +373,28 @@ fn check_line(line: &str) -> Result<(), OrderError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_repository_is_created_although_another_restic_was_first_with_the_bucket() {
+        let folder = tempfile::tempdir().unwrap();
+        let program = folder.path().join("restic");
+        let script = r#"#!/bin/sh
+            [ -e "$0.bucket" ] && exit 0
+            touch "$0.bucket"
+            echo 'Fatal: unable to open repository: client.MakeBucket: The requested bucket name is not available.' >&2
+            exit 1"#;
+        regrow_sys::file::replace(&program, script.as_bytes(), 0o755).unwrap();
+        let restic = Restic {
+            program,
+            flags: Vec::new(),
+            environment: BTreeMap::new(),
+            secrets: Vec::new(),
+            watched: Vec::new(),
+            target: None,
+            skips_damage: false,
+        };
+        restic.init().unwrap();
+    }
 
     #[test]
     fn a_run_ends_at_damage_at_a_full_disk_and_at_a_long_pause() {

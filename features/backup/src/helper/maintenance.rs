@@ -19,7 +19,7 @@ pub(super) fn prepare(
 ) -> Result<Outcome, OrderError> {
     let open = || restic.command(["cat", "config", "--no-lock"]);
     match restic.run(&mut open()) {
-        Err(OrderError::RepositoryMissing) if !must_exist => restic.run(&mut restic.command(["init"]))?,
+        Err(OrderError::RepositoryMissing) if !must_exist => restic.init()?,
         opened => opened?,
     };
     let Some(password) = worker_password else { return Ok(Outcome::Done) };
