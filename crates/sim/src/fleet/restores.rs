@@ -9,7 +9,7 @@ use regrow_control::features::data_backup::restore::{
     self, MoveRequest, MoveSource, RestoreProgress, RestoreRequest, RestoreWork,
 };
 use regrow_control::features::data_backup::schedule::{self, DueStep};
-use regrow_control::features::data_backup::{DataSlot, Request, Selection, StepReport, StepResult, Work};
+use regrow_control::features::data_backup::{DataSlot, Request, Selection, StepDetails, StepReport, StepResult};
 use regrow_control::reconcile::Command;
 use regrow_model::backup::{BackupContent, DataBackup, Integrity, Restore, RestorePart, RestorePhase, Verification};
 use regrow_model::{CauseId, InstanceId, Name, Revision};
@@ -79,15 +79,15 @@ impl Fleet<'_> {
     fn carry_out_step(&mut self, due: DueStep) {
         let step = due.work.step();
         let result = match due.work {
-            Work::Take { .. } => match self.take_snapshot(&due.slot) {
+            StepDetails::Take { .. } => match self.take_snapshot(&due.slot) {
                 Some(backup) => StepResult::Taken { repository: due.repository, backup, problem: None },
                 None => StepResult::Failed("it has failed".into()),
             },
-            Work::Verify(backup) => {
+            StepDetails::Verify(backup) => {
                 let verification = Verification { at: self.timeline.now(), integrity: Integrity::Intact };
                 StepResult::Verified { backup: backup.id, verification, problem: None }
             }
-            Work::Prune(expired) => {
+            StepDetails::Prune(expired) => {
                 self.restores().snapshots.retain(|id, _| !expired.contains(id));
                 StepResult::Pruned(expired)
             }

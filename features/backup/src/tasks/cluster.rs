@@ -6,16 +6,18 @@ use crate::error::{OrderError, in_repository};
 use crate::order::{Operation, Order, Outcome};
 use regrow_agent::Agent;
 use regrow_control::features::data_backup::cluster::ClusterStep;
-use regrow_control::features::data_backup::{Request, StepResult, Work};
+use regrow_control::features::data_backup::{Request, StepDetails, StepResult};
 use regrow_model::backup::{DataBackup, Integrity, Verification};
 use regrow_node::clock::now;
 
 pub(super) async fn run(agent: Agent, due: ClusterStep) {
     tracing::debug!("cluster: step {:?} on node/{}, in {}", due.work.step(), due.node, due.repository.name);
     let result = match &due.work {
-        Work::Take { parent } => take(&agent, &due, parent.clone()).await.map_err(in_repository(&due.repository)),
-        Work::Verify(backup) => verify(&agent, &due, backup).await.map_err(in_repository(&due.repository)),
-        Work::Prune(expired) => step::prune(&agent, &due.node, &due.repository, expired).await,
+        StepDetails::Take { parent } => {
+            take(&agent, &due, parent.clone()).await.map_err(in_repository(&due.repository))
+        }
+        StepDetails::Verify(backup) => verify(&agent, &due, backup).await.map_err(in_repository(&due.repository)),
+        StepDetails::Prune(expired) => step::prune(&agent, &due.node, &due.repository, expired).await,
     };
     let result = result.unwrap_or_else(|error| step::failure(&error));
     step::record(&agent, Request::ReportOfCluster(due, result)).await;

@@ -11,17 +11,17 @@ use regrow_model::Name;
 use regrow_model::backup::RepositoryAddress;
 
 /// The way between the data of a slot on a worker and an off-site repository.
-pub(super) struct Transfer<'a> {
+pub(super) struct RelayTransfer<'a> {
     pub(super) agent: &'a Agent,
     pub(super) worker: &'a Name,
     pub(super) relay: &'a Relay,
     pub(super) target: &'a RepositoryAddress,
 }
 
-impl<'a> Transfer<'a> {
+impl<'a> RelayTransfer<'a> {
     /// `None`: the step needs no relay.
-    pub(super) fn of_step(agent: &'a Agent, due: &'a DueStep) -> Option<Transfer<'a>> {
-        Some(Transfer { agent, worker: &due.slot.node, relay: due.relay.as_ref()?, target: &due.repository })
+    pub(super) fn of_step(agent: &'a Agent, due: &'a DueStep) -> Option<RelayTransfer<'a>> {
+        Some(RelayTransfer { agent, worker: &due.slot.node, relay: due.relay.as_ref()?, target: &due.repository })
     }
 
     /// Copies a snapshot that the worker has made to the target. Returns its id there.

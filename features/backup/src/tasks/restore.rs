@@ -1,6 +1,6 @@
 //! Leads one restore or move through its phases.
 
-use super::relay::Transfer;
+use super::relay::RelayTransfer;
 use super::step::{self, RECORD_RETRY};
 use super::{POLL, images, moving, repository};
 use crate::client::{access, dispatch};
@@ -83,7 +83,7 @@ async fn fetch_through_relay(
     part: &RestorePart,
     relay: &Relay,
 ) -> Result<(), OrderError> {
-    let transfer = Transfer { agent, worker: &part.node, relay, target: &part.repository };
+    let transfer = RelayTransfer { agent, worker: &part.node, relay, target: &part.repository };
     let fetched = async {
         let backup = transfer.download(&part.backup).await?;
         let from_relay = RestorePart { repository: relay.repository.clone(), backup, ..part.clone() };

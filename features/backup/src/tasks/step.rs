@@ -7,7 +7,7 @@ use crate::order::Operation;
 use regrow_agent::Agent;
 use regrow_backoff::Backoff;
 use regrow_control::features::data_backup::schedule::DueStep;
-use regrow_control::features::data_backup::{DataSlot, Request, StepReport, StepResult, Work};
+use regrow_control::features::data_backup::{DataSlot, Request, StepDetails, StepReport, StepResult};
 use regrow_model::Name;
 use regrow_model::backup::{BackupStep, RepositoryAddress};
 
@@ -18,9 +18,9 @@ pub(super) async fn run(agent: Agent, due: DueStep) {
     let step = due.work.step();
     tracing::debug!("{}: step {step:?} on node/{}, in {}", due.slot.id, due.node(), due.repository.name);
     let result = match &due.work {
-        Work::Take { parent } => take::run(&agent, &due, parent.clone()).await,
-        Work::Verify(backup) => verify::run(&agent, &due, backup).await,
-        Work::Prune(expired) => prune(&agent, due.node(), &due.repository, expired).await,
+        StepDetails::Take { parent } => take::run(&agent, &due, parent.clone()).await,
+        StepDetails::Verify(backup) => verify::run(&agent, &due, backup).await,
+        StepDetails::Prune(expired) => prune(&agent, due.node(), &due.repository, expired).await,
     };
     let result = result.unwrap_or_else(|error| failure(&error));
     let report = StepReport { instance: due.slot.id, app: due.slot.app, step, request: due.request, result };

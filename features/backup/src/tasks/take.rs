@@ -1,6 +1,6 @@
 //! Makes one backup: of running instances, or in two passes with a stop between them.
 
-use super::relay::Transfer;
+use super::relay::RelayTransfer;
 use super::{POLL, STOPPED_TIME_MAX, repository, snapshot};
 use crate::client::access;
 use crate::error::{OrderError, RepositoryError, in_repository};
@@ -35,7 +35,7 @@ struct MadeBackup {
 }
 
 pub(super) async fn run(agent: &Agent, due: &DueStep, parent: Option<String>) -> Result<StepResult, RepositoryError> {
-    let MadeBackup { backup, problem } = match Transfer::of_step(agent, due) {
+    let MadeBackup { backup, problem } = match RelayTransfer::of_step(agent, due) {
         Some(transfer) => through_relay(&transfer, due, parent.is_some()).await?,
         None => make(agent, due, parent).await.map_err(in_repository(&due.repository))?,
     };
@@ -44,11 +44,11 @@ pub(super) async fn run(agent: &Agent, due: &DueStep, parent: Option<String>) ->
 
 /// The instances of a worker do not wait for the target: the copy begins when they run again.
 async fn through_relay(
-    transfer: &Transfer<'_>,
+    transfer: &RelayTransfer<'_>,
     due: &DueStep,
     target_must_exist: bool,
 ) -> Result<MadeBackup, RepositoryError> {
-    let Transfer { agent, relay, target, .. } = *transfer;
+    let RelayTransfer { agent, relay, target, .. } = *transfer;
     let prepared = repository::prepare(agent, &relay.node, &relay.node, target, target_must_exist).await;
     prepared.map_err(in_repository(target))?;
     let into_relay = DueStep { repository: relay.repository.clone(), relay: None, ..due.clone() };

@@ -1,6 +1,6 @@
 //! Restores a slot's backup as a test.
 
-use super::relay::Transfer;
+use super::relay::RelayTransfer;
 use crate::client::dispatch;
 use crate::error::{OrderError, RepositoryError, in_repository};
 use crate::order::{Operation, Outcome};
@@ -33,7 +33,7 @@ async fn restore(agent: &Agent, due: &DueStep, backup: &DataBackup) -> Result<Ou
     if !backup.has_dumps() {
         return check_files(agent, due, backup).await;
     }
-    let Some(transfer) = Transfer::of_step(agent, due) else {
+    let Some(transfer) = RelayTransfer::of_step(agent, due) else {
         return load_dumps(agent, due, backup, &due.repository, &backup.id).await;
     };
     // A copy skips the content that the relay has, so it would not read the target.

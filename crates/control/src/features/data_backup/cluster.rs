@@ -5,7 +5,7 @@
 use super::catalog::{CatalogUpdate, StepResult};
 use super::repository;
 use super::slot::{self, responds};
-use super::work::{Work, prune_interval, retry_at, verification_due};
+use super::work::{StepDetails, prune_interval, retry_at, verification_due};
 use crate::apply::cluster::cluster_ref;
 use regrow_model::backup::{BackupCatalog, BackupPlace, BackupStep, ClusterBackups, RepositoryAddress};
 use regrow_model::event::Draft;
@@ -30,7 +30,7 @@ pub struct ClusterStep {
     /// The repository that it works on.
     pub repository: RepositoryAddress,
     /// The work.
-    pub work: Work,
+    pub work: StepDetails,
     /// The request that it serves.
     pub request: Option<Revision>,
     /// The revision of the view that it was planned from.
@@ -109,7 +109,7 @@ impl ClusterPlanner<'_> {
         let regular = newest.map(|(_, backup)| backup.at.after(interval)).unwrap_or_default();
         let mut in_repository = backups.iter().filter(|(repository, _)| repository.address == self.repository);
         let parent = in_repository.next_back().map(|(_, backup)| backup.id.clone());
-        self.step(self.repository.clone(), Work::Take { parent }, Some(regular))
+        self.step(self.repository.clone(), StepDetails::Take { parent }, Some(regular))
     }
 
     fn verify(&self) -> Option<ClusterStep> {
@@ -118,7 +118,7 @@ impl ClusterPlanner<'_> {
             return None;
         }
         let regular = verification_due(repository, &self.settings);
-        self.step(repository.address.clone(), Work::Verify(newest.clone()), regular)
+        self.step(repository.address.clone(), StepDetails::Verify(newest.clone()), regular)
     }
 
     fn prune(&self) -> Option<ClusterStep> {
@@ -129,11 +129,11 @@ impl ClusterPlanner<'_> {
             EXPIRED_MAX.. => self.known.catalog.pruned_at,
             _ => self.known.catalog.pruned_at.after(prune_interval(&self.settings)),
         };
-        self.step(self.repository.clone(), Work::Prune(expired.clone()), Some(regular))
+        self.step(self.repository.clone(), StepDetails::Prune(expired.clone()), Some(regular))
     }
 
     /// `regular`: when it is due without a request or a failure; `None`: only a request starts it.
-    fn step(&self, repository: RepositoryAddress, work: Work, regular: Option<Time>) -> Option<ClusterStep> {
+    fn step(&self, repository: RepositoryAddress, work: StepDetails, regular: Option<Time>) -> Option<ClusterStep> {
         let catalog = &self.known.catalog;
         let kind = work.step();
         let request = catalog.requested.get(&kind).copied();

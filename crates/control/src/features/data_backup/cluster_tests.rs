@@ -24,7 +24,7 @@ fn is_backup_due(world: &World) -> bool {
 
 fn finish(world: &mut World, step: ClusterStep) {
     let result = match &step.work {
-        Work::Take { .. } => {
+        StepDetails::Take { .. } => {
             let backup = DataBackup {
                 id: format!("{:064x}", world.view.revision.0),
                 at: world.now,
@@ -38,11 +38,11 @@ fn finish(world: &mut World, step: ClusterStep) {
             };
             StepResult::Taken { repository: step.repository.clone(), backup, problem: None }
         }
-        Work::Verify(backup) => {
+        StepDetails::Verify(backup) => {
             let verification = Verification { at: world.now, integrity: Integrity::Intact };
             StepResult::Verified { backup: backup.id.clone(), verification, problem: None }
         }
-        Work::Prune(expired) => StepResult::Pruned(expired.clone()),
+        StepDetails::Prune(expired) => StepResult::Pruned(expired.clone()),
     };
     request(world, Request::ReportOfCluster(step, result)).expect("it is recorded");
 }
@@ -121,7 +121,7 @@ fn a_failure_is_reported_and_damage_starts_a_new_repository() {
 
     world.pass(MINUTE * 2);
     let step = due(&world).expect("again");
-    assert_eq!((step.repository.name.as_str(), &step.work), ("cluster.2", &Work::Take { parent: None }));
+    assert_eq!((step.repository.name.as_str(), &step.work), ("cluster.2", &StepDetails::Take { parent: None }));
     finish(&mut world, step);
     assert!(!cluster::is_failing(&world.view));
 }

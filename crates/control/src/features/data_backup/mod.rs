@@ -39,4 +39,4 @@ pub use slot::{DataSlot, DataSource, Selection, settings};
 pub use status::{BackupListing, BackupState, DataBackupStatus, is_failing, listing};
 pub(crate) use status::{cluster_state, explained, restore_hint, statuses};
 pub use stop::StopProgress;
-pub use work::Work;
+pub use work::StepDetails;

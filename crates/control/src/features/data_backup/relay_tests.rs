@@ -28,18 +28,18 @@ fn next_hour(world: &mut World, hour: usize) -> Vec<DueStep> {
     let mut done = Vec::new();
     while let Some(due) = due(world).pop() {
         let result = match &due.work {
-            Work::Take { .. } => {
+            StepDetails::Take { .. } => {
                 let Relay { instance, app, repository, .. } = due.relay.clone().expect("a relay");
                 let snapshot = TemporarySnapshot { instance, app, repository, id: format!("relayed-{hour}") };
                 request(world, Request::Expire(snapshot)).expect("it is recorded");
                 let backup = backup(world, &due.slot, 10);
                 StepResult::Taken { repository: due.repository.clone(), backup, problem: None }
             }
-            Work::Verify(backup) => {
+            StepDetails::Verify(backup) => {
                 let verification = Verification { at: world.now, integrity: Integrity::Intact };
                 StepResult::Verified { backup: backup.id.clone(), verification, problem: None }
             }
-            Work::Prune(expired) => StepResult::Pruned(expired.clone()),
+            StepDetails::Prune(expired) => StepResult::Pruned(expired.clone()),
         };
         report(world, due.work.step(), result);
         done.push(due);
@@ -63,9 +63,10 @@ fn a_relay_keeps_only_its_last_snapshot_and_the_target_is_still_pruned_daily() {
         let take = steps.iter().find(|step| step.work.step() == BackupStep::Take).expect("a backup");
         assert!(is_offsite(take));
         assert_eq!(take.relay.as_ref().and_then(|relay| relay.parent.as_ref()), Some(&previous));
-        assert!(steps.iter().any(|step| step.work == Work::Prune(vec![previous.clone()])), "{steps:?}");
+        assert!(steps.iter().any(|step| step.work == StepDetails::Prune(vec![previous.clone()])), "{steps:?}");
         assert!(steps.iter().all(|step| (*step.node() == worker) == (step == take)));
-        prunes_of_target += steps.iter().filter(|step| is_offsite(step) && matches!(step.work, Work::Prune(_))).count();
+        prunes_of_target +=
+            steps.iter().filter(|step| is_offsite(step) && matches!(step.work, StepDetails::Prune(_))).count();
     }
     assert_eq!(prunes_of_target, 3);
 }

@@ -2,7 +2,7 @@
 
 use super::repository::{self, Relay};
 use super::slot::{self, DataSlot, is_gone, responds};
-use super::work::{Work, prune_interval, retry_at, verification_due};
+use super::work::{StepDetails, prune_interval, retry_at, verification_due};
 use super::{restore, status};
 use crate::features::span;
 use regrow_model::backup::{BackupCatalog, BackupPlace, BackupStep, DataBackup, Repository, RepositoryAddress};
@@ -36,7 +36,7 @@ pub struct DueStep {
     /// Only for the off-site repository of a worker.
     pub relay: Option<Relay>,
     /// The work.
-    pub work: Work,
+    pub work: StepDetails,
     /// The request that it serves.
     pub request: Option<Revision>,
     /// When it is due.
@@ -77,10 +77,10 @@ impl DueStep {
     /// The node that runs restic.
     pub fn node(&self) -> &Name {
         match &self.work {
-            Work::Take { .. } => &self.slot.node,
+            StepDetails::Take { .. } => &self.slot.node,
             // That node has the server's image, and may run it.
-            Work::Verify(backup) if backup.has_dumps() => &self.slot.node,
-            Work::Verify(_) | Work::Prune(_) => self.maintainer(),
+            StepDetails::Verify(backup) if backup.has_dumps() => &self.slot.node,
+            StepDetails::Verify(_) | StepDetails::Prune(_) => self.maintainer(),
         }
     }
 
@@ -104,13 +104,13 @@ impl SlotPlanner<'_> {
             Some((_, newest)) => newest.at.after(self.settings.every.0),
         };
         let parent = in_repository.map(|(_, backup)| backup.id.clone());
-        self.step(address, Work::Take { parent }, Some(regular))
+        self.step(address, StepDetails::Take { parent }, Some(regular))
     }
 
     fn verify(&self) -> Option<DueStep> {
         let (repository, newest) = self.backups.last()?;
         let regular = verification_due(repository, self.settings).filter(|_| self.is_maintained(repository));
-        self.step(repository.address.clone(), Work::Verify(DataBackup::clone(newest)), regular)
+        self.step(repository.address.clone(), StepDetails::Verify(DataBackup::clone(newest)), regular)
     }
 
     fn prune(&self) -> Option<DueStep> {
@@ -123,7 +123,7 @@ impl SlotPlanner<'_> {
             (!expired.is_empty()).then(|| (self.prune_due(repository), repository, expired))
         });
         let (at, repository, expired) = candidates.min_by_key(|(at, ..)| *at)?;
-        self.step(repository.address.clone(), Work::Prune(expired), Some(at))
+        self.step(repository.address.clone(), StepDetails::Prune(expired), Some(at))
     }
 
     /// The repository with the newest backup always has expired ones, so it has an interval. All others are pruned at once.
@@ -134,7 +134,7 @@ impl SlotPlanner<'_> {
     }
 
     /// `regular`: when it is due without a request or a failure; `None`: only a request starts it.
-    fn step(&self, repository: RepositoryAddress, work: Work, regular: Option<Time>) -> Option<DueStep> {
+    fn step(&self, repository: RepositoryAddress, work: StepDetails, regular: Option<Time>) -> Option<DueStep> {
         let kind = work.step();
         let request = self.catalog.requested.get(&kind).copied();
         let relay = Relay::between(self.view, self.slot, &self.slot.node, &repository);

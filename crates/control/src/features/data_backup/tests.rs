@@ -64,17 +64,17 @@ pub(super) fn due(world: &World) -> Vec<DueStep> {
 pub(super) fn work(world: &mut World, files: u64, integrity: Integrity) {
     while let Some(due) = due(world).pop() {
         let result = match &due.work {
-            Work::Take { .. } => StepResult::Taken {
+            StepDetails::Take { .. } => StepResult::Taken {
                 repository: due.repository.clone(),
                 backup: backup(world, &due.slot, files),
                 problem: None,
             },
-            Work::Verify(backup) => StepResult::Verified {
+            StepDetails::Verify(backup) => StepResult::Verified {
                 backup: backup.id.clone(),
                 verification: Verification { at: world.now, integrity },
                 problem: (integrity != Integrity::Intact).then(|| "it is damaged".to_owned()),
             },
-            Work::Prune(expired) => StepResult::Pruned(expired.clone()),
+            StepDetails::Prune(expired) => StepResult::Pruned(expired.clone()),
         };
         let is_damaged = matches!(&result, StepResult::Verified { problem: Some(_), .. });
         let step = due.work.step();
@@ -198,7 +198,7 @@ fn a_damaged_backup_is_an_incident_and_the_next_one_shares_nothing_with_it() {
     assert_ne!(plan.parts[0].backup, damaged.id);
 
     let step = due(&world).remove(0);
-    assert_eq!((step.repository.name.as_str(), step.work), ("db-0.2", Work::Take { parent: None }));
+    assert_eq!((step.repository.name.as_str(), step.work), ("db-0.2", StepDetails::Take { parent: None }));
     hours(&mut world, 1, 10);
     assert!(!is_failing(&world.view, &name("db")));
 }

@@ -12,7 +12,7 @@ const RETRY: Backoff = Backoff::secs(60, 3_600);
 
 /// The details of a [`BackupStep`].
 #[derive(Clone, Debug, PartialEq)]
-pub enum Work {
+pub enum StepDetails {
     /// A backup of the slot's sources.
     Take {
         /// The repository's newest backup. `None`: the repository may have to be created.
@@ -24,13 +24,13 @@ pub enum Work {
     Prune(Vec<String>),
 }
 
-impl Work {
+impl StepDetails {
     /// Its kind.
     pub fn step(&self) -> BackupStep {
         match self {
-            Work::Take { .. } => BackupStep::Take,
-            Work::Verify(_) => BackupStep::Verify,
-            Work::Prune(_) => BackupStep::Prune,
+            StepDetails::Take { .. } => BackupStep::Take,
+            StepDetails::Verify(_) => BackupStep::Verify,
+            StepDetails::Prune(_) => BackupStep::Prune,
         }
     }
 }
