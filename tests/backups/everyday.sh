@@ -31,6 +31,8 @@ regrow secret new-key master.key
 regrow secret rotate
 key=$(regrow backup key 2>/dev/null)
 RESTIC_PASSWORD=$key is first restic -r n1/data-backups/repositories/shop-web-0 dump --no-cache latest files/uploads/logo.png
+RESTIC_PASSWORD=other exits 12 restic -r n1/data-backups/repositories/shop-web-0 snapshots --no-cache
+is 'recovery 1024' jq -r '"\(.username) \(.N * .p)"' n1/data-backups/repositories/shop-web-0/keys/*
 lacks -F "$key" cat n1.log
 lacks -F "$key" regrow kv get --prefix /regrow/
 

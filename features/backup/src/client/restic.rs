@@ -62,14 +62,16 @@ pub(crate) struct Restic {
     watched: Vec<(PathBuf, DiskReserve)>,
     /// The target's folder, which must exist.
     target: Option<PathBuf>,
+    /// The files of a repository that this node serves.
+    local_folder: Option<PathBuf>,
     /// restic goes on after a damaged file, if it can.
     skips_damage: bool,
 }
 
 /// A run that has done its work.
 pub(crate) struct ResticOutput {
-    /// With `--json`, its summary.
-    pub(crate) last_line: String,
+    /// The kept output. With `--json`, the last line is its summary.
+    pub(crate) text: String,
     /// Files were removed or replaced before a backup could read them.
     pub(crate) has_missed_files: bool,
     /// See [`Restic::skip_damage`].
@@ -84,6 +86,12 @@ pub(crate) struct ListedSnapshot {
     pub(crate) tree: String,
     /// For a copy: the id that it had in its first repository.
     pub(crate) original: Option<String>,
+}
+
+/// The part of restic's standard output that is read into memory.
+enum KeptOutput {
+    LastLine,
+    All,
 }
 
 impl Restic {
@@ -108,11 +116,13 @@ impl Restic {
             secrets: vec![access.password.clone()],
             watched: vec![(scratch.path().to_owned(), DiskReserve::Working)],
             target: None,
+            local_folder: None,
             skips_damage: false,
         };
         let name = &access.name;
         let repository = match &access.server {
             RepositoryServer::OwnAgent => {
+                restic.local_folder = Some(folder.repository(name));
                 let socket = std::path::absolute(data.join("regrow.sock")).map_err(cannot("find", data))?;
                 format!("rest:http+unix://{}:{REPOSITORIES}/{name}/", socket.display())
             }
@@ -164,8 +174,22 @@ impl Restic {
 
     /// Lists the snapshot with this id, or else all.
     pub(crate) fn snapshots(&self, id: Option<&str>) -> Result<Vec<ListedSnapshot>, OrderError> {
-        let listed = self.run(self.command(["snapshots", "--json", "--no-lock"]).args(id))?.last_line;
+        let listed = self.run(self.command(["snapshots", "--json", "--no-lock"]).args(id))?.text;
         serde_json::from_str(&listed).map_err(|error| OrderError::Restic(format!("its list of snapshots: {error}")))
+    }
+
+    /// The key of the repository's content, as JSON.
+    pub(crate) fn master_key(&self) -> Result<String, OrderError> {
+        let mut command = self.command(["cat", "masterkey", "--no-lock", "--quiet"]);
+        Ok(self.run_keeping(command.stdout(Stdio::piped()), KeptOutput::All)?.text)
+    }
+
+    pub(crate) fn password(&self) -> &str {
+        &self.environment["RESTIC_PASSWORD"]
+    }
+
+    pub(crate) fn local_folder(&self) -> Option<&Path> {
+        self.local_folder.as_deref()
     }
 
     pub(crate) fn watch(&mut self, folder: &Path, reserve: DiskReserve) {
@@ -199,13 +223,20 @@ impl Restic {
     }
 
     fn run_once(&self, command: &mut Command) -> Result<ResticOutput, OrderError> {
+        self.run_keeping(command, KeptOutput::LastLine)
+    }
+
+    fn run_keeping(&self, command: &mut Command, kept: KeptOutput) -> Result<ResticOutput, OrderError> {
         if let Some(target) = self.target.as_ref().filter(|target| !target.is_dir()) {
             return Err(OrderError::TargetMissing(target.display().to_string()));
         }
         let started = command.stderr(Stdio::piped()).spawn();
         let mut child = started.map_err(cannot("run", &self.program))?;
         let output = child.stdout.take().map(BufReader::new);
-        let last_line = std::thread::spawn(move || output?.lines().map_while(Result::ok).last());
+        let text = std::thread::spawn(move || match kept {
+            KeptOutput::LastLine => output?.lines().map_while(Result::ok).last(),
+            KeptOutput::All => std::io::read_to_string(output?).ok(),
+        });
         let errors = self.supervise(&mut child).inspect_err(|_| stop(&mut child));
         let status = child.wait().map_err(cannot("wait for", &self.program))?;
         let (errors, has_skipped_damage) = errors?;
@@ -219,11 +250,7 @@ impl Restic {
             Some(_) | None if has_skipped_damage => return Err(OrderError::Damaged(errors)),
             Some(_) | None => return Err(failure(errors)),
         };
-        Ok(ResticOutput {
-            last_line: last_line.join().ok().flatten().unwrap_or_default(),
-            has_missed_files,
-            has_skipped_damage,
-        })
+        Ok(ResticOutput { text: text.join().ok().flatten().unwrap_or_default(), has_missed_files, has_skipped_damage })
     }
 
     /// Reads its errors until it ends, and returns the last ones, and whether it has skipped damage. It must be stopped after an error.
@@ -391,6 +418,7 @@ mod tests {
             secrets: Vec::new(),
             watched: Vec::new(),
             target: None,
+            local_folder: None,
             skips_damage: false,
         };
         restic.init().unwrap();

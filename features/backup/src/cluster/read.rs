@@ -114,7 +114,7 @@ impl BackupSource {
     async fn describe(&self, data: &Path, snapshot: &(Time, String, String)) -> Result<ClusterSnapshot, Failure> {
         let (at, repository, id) = snapshot.clone();
         let arguments = ["dump", "--no-lock", &id, MANIFEST].map(str::to_owned);
-        let read = move |restic: Restic| parsed(&restic.run(&mut restic.command(arguments))?.last_line);
+        let read = move |restic: Restic| parsed(&restic.run(&mut restic.command(arguments))?.text);
         let manifest = self.with_restic(data, &repository, read).await;
         let manifest = manifest.map_err(|error| self.failure(&error, Some((&id, at))))?;
         Ok(ClusterSnapshot { repository, id, at, manifest })
@@ -167,7 +167,7 @@ impl BackupSource {
                 Err(OrderError::Damaged(_)) => return Ok(Snapshots { found: Vec::new(), has_damage: true }),
                 result => result?,
             };
-            let listed: Vec<ListedSnapshot> = parsed(&finished.last_line)?;
+            let listed: Vec<ListedSnapshot> = parsed(&finished.text)?;
             let found = listed.into_iter().filter_map(|snapshot| Some((snapshot.began()?, name.clone(), snapshot.id)));
             Ok(Snapshots { found: found.collect(), has_damage: finished.has_skipped_damage })
         };

@@ -1,7 +1,7 @@
 //! Creates, verifies and prunes a repository.
 
 use super::sqlite::{self, SqliteError};
-use super::{RESTORED, scan};
+use super::{RESTORED, keys, scan};
 use crate::client::restic::Restic;
 use crate::client::room::DiskReserve;
 use crate::error::{OrderError, cannot};
@@ -11,26 +11,18 @@ use std::fs;
 use std::path::Path;
 
 /// See [`crate::order::Operation::Prepare`].
-pub(super) fn prepare(
-    restic: &Restic,
-    scratch: &Path,
-    must_exist: bool,
-    worker_password: Option<&str>,
-) -> Result<Outcome, OrderError> {
+pub(super) fn prepare(restic: &Restic, must_exist: bool, worker_password: Option<&str>) -> Result<Outcome, OrderError> {
     let open = || restic.command(["cat", "config", "--no-lock"]);
     match restic.run(&mut open()) {
-        Err(OrderError::RepositoryMissing) if !must_exist => restic.init()?,
-        opened => opened?,
-    };
-    let Some(password) = worker_password else { return Ok(Outcome::Done) };
+        Err(OrderError::RepositoryMissing) if !must_exist => create(restic)?,
+        opened => drop(opened?),
+    }
+    // A worker uses only the repositories on control nodes.
+    let Some((password, repository)) = worker_password.zip(restic.local_folder()) else { return Ok(Outcome::Done) };
     match restic.run(open().env("RESTIC_PASSWORD", password)) {
-        Err(OrderError::WrongKey) => {
-            let file = scratch.join("worker-password");
-            regrow_sys::file::replace(&file, password.as_bytes(), 0o600).map_err(cannot("write", &file))?;
-            restic.run(restic.command(["key", "add", "--user=worker", "--new-password-file"]).arg(file))?
-        }
-        opened => opened?,
-    };
+        Err(OrderError::WrongKey) => drop(keys::add(restic, repository, "worker", password)?),
+        opened => drop(opened?),
+    }
     Ok(Outcome::Done)
 }
 
@@ -79,4 +71,12 @@ pub(super) fn prune(restic: &mut Restic, expired: &[String]) -> Result<Outcome, 
         pruned => pruned?,
     };
     Ok(Outcome::Done)
+}
+
+fn create(restic: &Restic) -> Result<(), OrderError> {
+    restic.init()?;
+    match restic.local_folder() {
+        Some(repository) => keys::replace_initial(restic, repository),
+        None => Ok(()),
+    }
 }

@@ -4,6 +4,7 @@
 
 mod copy;
 mod fetch;
+mod keys;
 mod maintenance;
 mod passes;
 mod scan;
@@ -74,7 +75,7 @@ fn carry_out(input: HelperInput) -> Result<Outcome, OrderError> {
     std::thread::spawn(end_with_agent);
     match operation {
         Operation::Prepare { must_exist, worker_password } => {
-            maintenance::prepare(&restic, &scratch, must_exist, worker_password.as_deref())
+            maintenance::prepare(&restic, must_exist, worker_password.as_deref())
         }
         Operation::Take { sources, parent, mode } => take::Snapshot::new(&tree, &scratch, &mode, &dumps)?.take(
             &restic,

@@ -99,7 +99,7 @@ impl<'a> Snapshot<'a> {
             result => result?,
         };
 
-        let summary: serde_json::Value = serde_json::from_str(&finished.last_line).unwrap_or_default();
+        let summary: serde_json::Value = serde_json::from_str(&finished.text).unwrap_or_default();
         let id = summary["snapshot_id"].as_str().ok_or_else(|| OrderError::Restic("it names no snapshot".into()))?;
         let mut changed_meanwhile = finished.has_missed_files;
         let mut has_backdated_files = false;
