@@ -68,7 +68,9 @@ mv copy/blog-web-0 elsewhere
 killed_at() { # TEXT
     start 1 restore "${restore[@]}"
     soon grep -q "$1" restore.log
-    stop KILL restore
+    # Its last step fails within a moment, so it can have ended by itself.
+    kill -KILL "$(<restore.pid)" || has 'not all is done' cat restore.log
+    exits '1|137' wait "$(<restore.pid)"
     stop KILL m4
     soon is '' on 4 ss -Hltn
     rent 4

@@ -10,6 +10,9 @@ write_app shop 'stop: {signal: WINCH, grace: 8s}'
 deploy
 upload logo.png first
 inside 'ln -s logo.png uploads/link'
+# With a key file of its own, restic runs for long enough to be caught.
+RESTIC_PASSWORD=$(regrow backup key) restic -r n1/data-backups/repositories/shop-web-0 init
+mkdir n1/data-backups/repositories/shop-web-0/tmp
 phase() { backup ls --json | jq -er .restores.shop.phase; }
 pause_restic() { # ITS COMMAND
     local pid

@@ -78,11 +78,12 @@ echo '--- onto an old copy, which is set aside, and away by a removal'
 regrow group move shop-web-0 --to n2 --with-data
 soon is n2 places shop-web
 has 'uploads.replaced-' ls files2/shop/shared
+# The passes of the moves are no backups. The removal can start one, if n2 has the repository.
+is 2 jq '.backups | length' <(backup ls --json)
 has 'add --with-data' exits 3 regrow node remove n2
 regrow node remove n2 --with-data --keep-keys
 soon has 'n[13]' places shop-web
 has_all_of 2
-is 2 jq '.backups | length' <(backup ls --json)
 
 echo '--- the data of a stopped group has its identity before any start'
 regrow group scale shop-web 0 --wait 1m
