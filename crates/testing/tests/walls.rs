@@ -52,7 +52,7 @@ const BANNED: [(&str, &str); 15] = [
 
 /// Sources with a `read_to_string`: of files that the kernel or Regrow itself writes, and of what programs say. What people
 /// save is read through `text`, which knows byte-order marks and other encodings.
-const READS_OWN_FILES: [&str; 19] = [
+const READS_OWN_FILES: [&str; 20] = [
     "crates/agent/src/folder.rs",
     "crates/agent/src/hangup.rs",
     "crates/agent/src/requests.rs",
@@ -70,6 +70,7 @@ const READS_OWN_FILES: [&str; 19] = [
     "crates/store/src/disk/real.rs",
     "features/app/src/client/edit_watcher.rs",
     "features/app/src/client/folder_list.rs",
+    "features/backup/src/client/restic.rs",
     "features/etcd-api/src/cli/store/relocate.rs",
     "features/etcd-api/src/cli/store/restore.rs",
 ];

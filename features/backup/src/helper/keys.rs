@@ -11,39 +11,29 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use poly1305::Poly1305;
 use regrow_sys::random::random_bytes;
 use ring::digest::{SHA256, digest};
-use serde::Deserialize;
 use std::path::Path;
+use std::{fs, io};
 
+const KEYS: &str = "keys";
 /// About 3 ms.
 const SCRYPT_LOG_N: u8 = 10;
 const SCRYPT_R: u32 = 8;
 const SCRYPT_P: u32 = 1;
 
-/// An entry of `restic key list --json`.
-#[derive(Deserialize)]
-struct ListedKey {
-    id: String,
-    /// It has opened the repository.
-    current: bool,
-}
-
-/// Replaces the key file of `restic init`. restic removes it only after the new one has opened the repository.
+/// Replaces the key file of `restic init`. restic refuses to remove it unless the new one has opened the repository.
 pub(super) fn replace_initial(restic: &Restic, repository: &Path) -> Result<(), OrderError> {
+    let folder = repository.join(KEYS);
+    let initial = fs::read_dir(&folder).and_then(|mut files| files.next().ok_or(io::ErrorKind::NotFound)?);
+    let initial = initial.map_err(cannot("read", &folder))?.file_name();
     let new = add(restic, repository, "recovery", restic.password())?;
-    let listed = restic.run(&mut restic.command(["key", "list", "--json", "--no-lock", "--key-hint", &new]))?;
-    let keys: Vec<ListedKey> =
-        serde_json::from_str(&listed.text).map_err(|error| OrderError::Restic(format!("its list of keys: {error}")))?;
-    for unused in keys.iter().filter(|key| !key.current) {
-        restic.run(&mut restic.command(["key", "remove", "--key-hint", &new, &unused.id]))?;
-    }
-    Ok(())
+    restic.run(restic.command(["key", "remove", "--key-hint", &new]).arg(initial)).map(drop)
 }
 
 /// Lets a random password open the repository. Returns the id of its key file.
 pub(super) fn add(restic: &Restic, repository: &Path, user: &str, password: &str) -> Result<String, OrderError> {
     let content = key_file(user, password, restic.master_key()?);
     let id = hex::encode(digest(&SHA256, content.as_bytes()));
-    let path = repository.join("keys").join(&id);
+    let path = repository.join(KEYS).join(&id);
     regrow_sys::file::replace(&path, content.as_bytes(), 0o600).map_err(cannot("write", &path))?;
     Ok(id)
 }
