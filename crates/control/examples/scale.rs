@@ -197,6 +197,7 @@ impl Cluster {
             cause: cause.clone(),
         };
         let endpoint = Endpoint {
+            role: None,
             node: node.clone(),
             instance: id.clone(),
             incarnation,

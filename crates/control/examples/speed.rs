@@ -100,6 +100,7 @@ fn render() -> ((f64, f64), usize) {
         for slot in 0..10 {
             let instance = InstanceId { group: group.clone(), slot };
             let endpoint = Endpoint {
+                role: None,
                 canary: None,
                 node: name("n1"),
                 instance: instance.clone(),

@@ -60,6 +60,8 @@ pub struct World {
     pub no_docker: BTreeSet<Name>,
     /// Nodes and images that cannot be pulled there.
     pub(crate) no_image: BTreeSet<(Name, String)>,
+    /// The instances that pass the check `primary`.
+    pub primaries: BTreeSet<InstanceId>,
     /// Templates load what is there.
     pub(crate) loading: bool,
     health: Health,
@@ -81,6 +83,7 @@ impl World {
             crashing: BTreeSet::new(),
             no_docker: BTreeSet::new(),
             no_image: BTreeSet::new(),
+            primaries: BTreeSet::new(),
             loading: true,
             health: Health::default(),
             salt: 0,
@@ -511,6 +514,12 @@ impl World {
             let node = self.view.assignments[&target.instance].node.clone();
             let recorded = self.health.checked(&self.view, &node, &result, self.now, &cause);
             self.commit_if_any(recorded);
+            if let Some(check) = &self.view.services[&target.service].spec.primary {
+                let passing = self.primaries.contains(&target.instance);
+                let result = Checked { check: &check.label(), passing, ..result };
+                let recorded = self.health.checked(&self.view, &node, &result, self.now, &cause);
+                self.commit_if_any(recorded);
+            }
         }
         for ((template, _), status) in self.view.template_status.clone() {
             let Some(set) = status.loaded.as_ref().filter(|_| self.loading) else { continue };

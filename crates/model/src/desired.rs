@@ -1,7 +1,7 @@
 //! The half of the store that users, git and the cluster planners write.
 
 use crate::secret::Pins;
-use crate::{CauseId, Digest, Name, Time, Workload, app, spec};
+use crate::{CauseId, Digest, InstanceId, Name, Time, Workload, app, spec};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -373,6 +373,9 @@ pub struct Assignment {
     pub first_incarnation: Option<u64>,
     /// What it should be doing.
     pub goal: Goal,
+    /// With [`Goal::Drain`], the replica that `hooks.switchover` is to promote. The primary stays in rotation meanwhile.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub successor: Option<InstanceId>,
     /// The group's version that it is of.
     pub version: Digest,
     /// It is a canary, in addition to the group's size, and gets at most this share of the requests.

@@ -122,6 +122,8 @@ pub enum EventKind {
     Passing,
     /// An endpoint is no longer healthy.
     Failing,
+    /// An instance has become the primary of its service, or is no longer.
+    RoleChanged,
     /// An endpoint leaves its pools on purpose.
     Draining,
     /// A process was told to stop.

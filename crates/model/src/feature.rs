@@ -92,10 +92,12 @@ pub enum Feature {
     ServerBuilds,
     /// `backups`, `backup` of a group, and the records of backups and restores.
     DataBackups,
+    /// `primary` of a service, `port` of a check, and `hooks.switchover` and `rebuild_lost_after` of a group.
+    Roles,
 }
 
 impl Feature {
-    const ALL: [Feature; 41] = [
+    const ALL: [Feature; 42] = [
         Feature::CheckHeaders,
         Feature::CheckUser,
         Feature::NodeGoal,
@@ -137,6 +139,7 @@ impl Feature {
         Feature::AppPermissions,
         Feature::ServerBuilds,
         Feature::DataBackups,
+        Feature::Roles,
     ];
 
     /// Its name in records and messages.
@@ -171,6 +174,7 @@ impl Feature {
             Feature::AppPermissions => "permissions for one app",
             Feature::ServerBuilds => "runtimes, registries",
             Feature::DataBackups => "backups",
+            Feature::Roles => "primary, check.port, switchover, rebuild_lost_after",
             Feature::Decrypt => "deploy.decrypt",
             Feature::BudgetScope => "governor.budget.scope",
             Feature::CommitArchive => "commit archive",
@@ -227,6 +231,7 @@ impl Feature {
             | Feature::AppPermissions
             | Feature::ServerBuilds
             | Feature::DataBackups
+            | Feature::Roles
             | Feature::LogOptions
             | Feature::ContainerSettings
             | Feature::StoreReplace => node.features.contains(self.as_str()),
@@ -294,9 +299,10 @@ impl Feature {
             [
                 (!check.headers.is_empty()).then_some(Feature::CheckHeaders),
                 check.user.as_ref().map(|_| Feature::CheckUser),
+                check.port.map(|_| Feature::Roles),
             ]
         });
-        used.flatten().collect()
+        used.flatten().chain(service.primary.as_ref().map(|_| Feature::Roles)).collect()
     }
 
     fn of_deploy(deploy: &desired::Deploy) -> BTreeSet<Feature> {
@@ -340,6 +346,8 @@ impl Feature {
             (group.app_sandbox.is_some() || !group.shared_with.is_empty()).then_some(Feature::Sandbox),
             group.backup.as_ref().map(|_| Feature::DataBackups),
             group.restore_lost_after.map(|_| Feature::DataBackups),
+            group.rebuild_lost_after.map(|_| Feature::Roles),
+            group.hooks.switchover.as_ref().map(|_| Feature::Roles),
             group.once.then_some(Feature::Once),
             group.update.canary.map(|_| Feature::Canary),
             group.inline_secrets().next().map(|_| Feature::InlineSecrets),

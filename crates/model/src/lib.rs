@@ -40,6 +40,7 @@ pub mod peer;
 pub mod plan;
 pub mod pool;
 pub mod price;
+pub mod primary;
 pub mod process;
 pub mod proxy;
 pub mod records;

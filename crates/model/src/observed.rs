@@ -242,6 +242,8 @@ pub struct StoreMember {
 pub enum Moment {
     /// Its process runs.
     OnBoot,
+    /// It is the primary, and is to stop.
+    Switchover,
     /// It has drained.
     BeforeStop,
 }
@@ -251,6 +253,7 @@ impl Moment {
     pub fn as_str(self) -> &'static str {
         match self {
             Moment::OnBoot => "on_boot",
+            Moment::Switchover => "switchover",
             Moment::BeforeStop => "before_stop",
         }
     }
@@ -300,12 +303,35 @@ pub struct Endpoint {
     pub canary: Option<(Share, Digest)>,
     /// Whether it may be sent traffic.
     pub state: EndpointState,
+    /// The result of its service's `primary` check; `None`: there is none. It ends with the process, but not with the node.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub role: Option<Role>,
     /// Last change of each check, by its label.
     pub checks: BTreeMap<String, CheckStatus>,
     /// Since when it is in this state.
     pub since: Time,
     /// The chain that it belongs to.
     pub cause: CauseId,
+}
+
+/// The role of an instance, which is independent of its health.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Role {
+    /// It passes its service's `primary` check.
+    Primary,
+    /// It fails that check.
+    Replica,
+}
+
+impl Role {
+    /// Its name in messages, tags and labels.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Role::Primary => "primary",
+            Role::Replica => "replica",
+        }
+    }
 }
 
 /// Whether an endpoint may be sent traffic.
@@ -359,6 +385,9 @@ pub struct Group {
     /// The canary of the newest version, unless that has failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub canary: Option<crate::canary::Canary>,
+    /// Since when its service needs a primary, and has no confirmed one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub without_primary_since: Option<Time>,
     /// Versions that failed and are not tried again, newest last, at most [`crate::limits::BAD_VERSIONS_KEPT`].
     pub bad: Vec<Bad>,
 }

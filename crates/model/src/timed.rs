@@ -71,6 +71,7 @@ impl Timed for observed::Group {
     fn times(&mut self, each: &mut dyn FnMut(&mut Time, Sort)) {
         self.good.iter_mut().chain(&mut self.previous).for_each(|good| each(&mut good.at, Happened));
         self.rollout.iter_mut().for_each(|rollout| each(&mut rollout.since, Happened));
+        self.without_primary_since.iter_mut().for_each(|since| each(since, Happened));
         self.bad.iter_mut().for_each(|bad| each(&mut bad.since, Happened));
     }
 }

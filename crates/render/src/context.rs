@@ -7,6 +7,7 @@ use super::reads::{ALL_SERVICES, LOOKUP, ONE_KEY, Reads};
 use super::words::Words;
 use regrow_model::lookup::{Answer, Answers, LOOKUPS_MAX, Lookup};
 use regrow_model::observed::EndpointState;
+use regrow_model::primary::Primary;
 use regrow_model::registry::Registration;
 use regrow_model::{Entry, Key, Name, Revision, Time, View, desired, observed};
 use std::collections::BTreeMap;
@@ -20,8 +21,8 @@ use std::sync::Mutex;
 /// One endpoint that may be sent traffic.
 #[derive(Clone, Debug)]
 pub enum Member {
-    /// The endpoint of an instance, and its service.
-    Instance(Arc<observed::Endpoint>, Option<Arc<desired::Service>>),
+    /// The endpoint of an instance, its service, and its role.
+    Instance(Arc<observed::Endpoint>, Option<Arc<desired::Service>>, Option<observed::Role>),
     #[expect(missing_docs, reason = "the methods below describe them")]
     Registered { id: String, node: String, address: String, record: Arc<Registration> },
 }
@@ -30,7 +31,7 @@ impl Member {
     /// Its id.
     pub fn id(&self) -> String {
         match self {
-            Member::Instance(endpoint, _) => endpoint.instance.to_string(),
+            Member::Instance(endpoint, ..) => endpoint.instance.to_string(),
             Member::Registered { id, .. } => id.clone(),
         }
     }
@@ -38,7 +39,7 @@ impl Member {
     /// The name of its node.
     pub fn node(&self) -> &str {
         match self {
-            Member::Instance(endpoint, _) => endpoint.node.as_str(),
+            Member::Instance(endpoint, ..) => endpoint.node.as_str(),
             Member::Registered { node, .. } => node,
         }
     }
@@ -46,7 +47,7 @@ impl Member {
     /// Its address.
     pub fn address(&self) -> &str {
         match self {
-            Member::Instance(endpoint, _) => &endpoint.address,
+            Member::Instance(endpoint, ..) => &endpoint.address,
             Member::Registered { address, .. } => address,
         }
     }
@@ -54,17 +55,31 @@ impl Member {
     /// Its port.
     pub fn port(&self) -> u16 {
         match self {
-            Member::Instance(endpoint, _) => endpoint.port,
+            Member::Instance(endpoint, ..) => endpoint.port,
             Member::Registered { record, .. } => record.port,
         }
     }
 
-    /// Its tags.
-    pub fn tags(&self) -> &[String] {
-        match self {
-            Member::Instance(_, service) => service.as_ref().map_or(&[], |service| &service.spec.tags),
-            Member::Registered { record, .. } => &record.tags,
-        }
+    /// Its tags, and its role if it has one.
+    pub fn tags(&self) -> impl Iterator<Item = &str> {
+        let (tags, role) = match self {
+            Member::Instance(_, service, role) => (service.as_ref().map(|service| &service.spec.tags), *role),
+            Member::Registered { record, .. } => (Some(&record.tags), None),
+        };
+        tags.into_iter().flatten().map(String::as_str).chain(role.map(observed::Role::as_str))
+    }
+
+    fn of_instances<'a>(
+        view: &'a View,
+        name: &Name,
+        endpoints: impl Iterator<Item = &'a Entry<observed::Endpoint>>,
+    ) -> impl Iterator<Item = Member> {
+        let service = view.services.get(name).map(|service| service.value.clone());
+        let primary = Primary::of(view, name);
+        endpoints.map(move |endpoint| {
+            let role = primary.as_ref().and_then(|primary| primary.published_role(endpoint));
+            Member::Instance(endpoint.value.clone(), service.clone(), role)
+        })
     }
 }
 
@@ -86,8 +101,7 @@ impl TemplateData {
     pub fn new<I: Iterator<Item = Member>>(view: &View, node: &Name, registered: impl Fn(&Name) -> I) -> TemplateData {
         let known = view.services.keys().chain(view.service_index.keys()).chain(view.endpoints.keys());
         let members = |name: &Name| {
-            let service = view.services.get(name).map(|service| service.value.clone());
-            let instances = view.healthy(name).map(|(_, it)| Member::Instance(it.value.clone(), service.clone()));
+            let instances = Member::of_instances(view, name, view.healthy(name).map(|(_, endpoint)| endpoint));
             instances.chain(registered(name)).collect()
         };
         let mut services: BTreeMap<Name, Arc<[Member]>> = BTreeMap::new();
@@ -113,14 +127,13 @@ impl TemplateData {
         since: Revision,
         registered: impl Iterator<Item = Member>,
     ) -> TemplateData {
-        let service = view.services.get(name).map(|service| service.value.clone());
         let is_kept = |endpoint: &&Entry<observed::Endpoint>| match endpoint.state {
             EndpointState::Passing => true,
             EndpointState::Starting => endpoint.revision > since && endpoint.incarnation > 1,
             EndpointState::Failing | EndpointState::Draining | EndpointState::Down => endpoint.revision > since,
         };
         let instances = view.endpoints.get(name).into_iter().flat_map(BTreeMap::values).filter(is_kept);
-        let instances = instances.map(|it| Member::Instance(it.value.clone(), service.clone()));
+        let instances = Member::of_instances(view, name, instances);
         self.services.insert(name.clone(), instances.chain(registered).collect());
         self
     }

@@ -335,7 +335,7 @@ fn program(rng: &mut Rng, may_be_bad: bool) -> Program {
 fn service() -> Service {
     let mut check = Check::new(CheckKind::Http("/healthz"));
     (check.interval, check.timeout) = (Span::secs(2), Span::millis(500));
-    Service { dns: None, checks: vec![check], tags: Vec::new() }
+    Service { primary: None, dns: None, checks: vec![check], tags: Vec::new() }
 }
 
 fn template(source: &str, destination: &str) -> Template {

@@ -167,8 +167,7 @@ impl<'a> Resolver<'a> {
     fn group(&self, name: &Name, group: &mut Group) -> Result<(), NamingError> {
         group.service.iter_mut().try_for_each(|service| self.reference(Kind::Service, service))?;
         group.after.iter_mut().try_for_each(|first| self.reference(first.kind, &mut first.name))?;
-        let mut hooks = group.hooks.on_boot.iter_mut().chain(&mut group.hooks.before_stop);
-        hooks.try_for_each(|hook| self.reference(Kind::Job, &mut hook.job))?;
+        group.hooks.all_mut().try_for_each(|hook| self.reference(Kind::Job, &mut hook.job))?;
         for value in group.environment.values_mut() {
             match value {
                 EnvironmentValue::Text(text) => self.inline_secrets(text),

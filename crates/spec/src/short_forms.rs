@@ -1,4 +1,4 @@
-//! Writes out `check` and `domain` of a group, and `host` of a check, so that no record has them.
+//! Writes out `check`, `primary` and `domain` of a group, and `host` of a check, so that no record has them.
 //!
 //! It works on the tree, in which values keep their places: an error in what they stand for points at the user's own line.
 
@@ -10,7 +10,7 @@ use regrow_model::Name;
 use regrow_model::spec::{CheckKind, Group, Https, Route, Spec, TimeLimit};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Moves `check` and `domain` of each group to a service and a route.
+/// Moves `check`, `primary` and `domain` of each group to a service and a route.
 pub(super) fn expand(root: &mut Node, wrong: &mut Wrongs) {
     let (mut services, mut routes) = (Section::take(root, "services"), Section::take(root, "routes"));
     let groups = members(root).into_iter().flatten().find(|section| section.key == "groups");
@@ -26,19 +26,20 @@ pub(super) fn expand(root: &mut Node, wrong: &mut Wrongs) {
 
 fn expand_group(group: &mut Member, services: &mut Section, routes: &mut Section, wrong: &mut Wrongs) {
     let (check, domain) = (take(&mut group.node, "check"), take(&mut group.node, "domain"));
-    let Some(place) = check.as_ref().or(domain.as_ref()).map(|it| it.key_place) else { return };
+    let primary = take(&mut group.node, "primary");
+    let Some(place) = check.as_ref().or(domain.as_ref()).or(primary.as_ref()).map(|it| it.key_place) else { return };
     let named = take(&mut group.node, "service");
     let service = named.clone().unwrap_or_else(|| member("service", scalar(&group.key, Scalar::Text, place)));
     members(&mut group.node).into_iter().for_each(|keys| keys.push(service.clone()));
     let Value::Scalar(name, _) = &service.node.value else { return };
 
     let check = match check.map(|it| it.node) {
-        Some(path @ Node { value: Value::Scalar(..), .. }) => Some(map(member("http", path))),
-        // Without a check, an instance would get requests before it listens.
-        None if named.is_none() && !services.has(name) => {
+        Some(check) => Some(whole_check(check)),
+        // Without a check, an instance would get requests before it listens. A replica also has to catch up, which a port does not show.
+        None if named.is_none() && primary.is_none() && !services.has(name) => {
             Some(map(member("tcp", scalar("true", Scalar::Flag(true), place))))
         }
-        other => other,
+        None => None,
     };
     let mut twice = |key: &str, place, object: String| {
         let message = format!("`{key}` is given for the group and in `{object}`");
@@ -50,12 +51,26 @@ fn expand_group(group: &mut Member, services: &mut Section, routes: &mut Section
     if checks.is_some_and(|checks| !services.add(name, checks)) {
         twice("check", place, format!("services.{name}"));
     }
+    if let Some(primary) = primary {
+        let place = primary.key_place;
+        if !services.add(name, Member { node: whole_check(primary.node), ..primary }) {
+            twice("primary", place, format!("services.{name}"));
+        }
+    }
     if let Some(domain) = domain {
         let place = domain.key_place;
         if !routes.add(&group.key, domain) {
             twice("domain", place, format!("routes.{}", group.key));
         }
         routes.add(&group.key, service.clone());
+    }
+}
+
+/// A single value is the path of an HTTP check.
+fn whole_check(written: Node) -> Node {
+    match written.value {
+        Value::Scalar(..) => map(member("http", written)),
+        Value::List(_) | Value::Map(_) => written,
     }
 }
 
@@ -71,7 +86,7 @@ pub(super) fn complete(spec: &mut Spec, root: &At<'_>) -> BTreeSet<Name> {
     for (name, service) in &mut spec.services {
         let route = routes.get(name);
         let domain = route.and_then(|route| route.domain.iter().find(|domain| !domain.is_wildcard()));
-        for check in &mut service.checks {
+        for check in service.all_checks_mut() {
             let is_path = matches!(check.kind(), CheckKind::Http(target) if target.starts_with('/'));
             let host = check.host.take().or(domain.filter(|_| is_path).map(ToString::to_string));
             // Apps that insist on HTTPS would answer with a redirect.

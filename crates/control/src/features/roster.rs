@@ -3,7 +3,7 @@
 //! The view keeps assignments, instances and endpoints in maps of their own. Looking each up for each instance would
 //! cost most of a planner's time at 10,000 instances; all three are in the order of ids, so one merge does it.
 
-use regrow_model::observed::{EndpointState, Phase};
+use regrow_model::observed::{EndpointState, Phase, Role};
 use regrow_model::{Entry, InstanceId, Name, Time, View, desired, observed};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -62,6 +62,16 @@ impl<'a> Member<'a> {
     /// It serves and is meant to go on: what a floor counts.
     pub(crate) fn is_available(&self) -> bool {
         self.assignment.goal == desired::Goal::Run && self.is_healthy()
+    }
+
+    /// Whether it is a healthy primary.
+    pub(crate) fn is_primary(&self) -> bool {
+        self.endpoint.is_some_and(|(_, endpoint)| endpoint.role == Some(Role::Primary)) && self.is_healthy()
+    }
+
+    /// Whether it waits for a replica to take over.
+    pub(crate) fn is_switching_over(&self) -> bool {
+        self.assignment.goal == desired::Goal::Drain && self.assignment.successor.is_some() && self.is_live()
     }
 
     /// When its process was seen to run.

@@ -22,7 +22,7 @@ use crate::features::{backup, condition, store};
 use crate::status::{instance_state, leaving, template_state};
 use MetricKind::{Counter, Gauge};
 use regrow_model::desired::NodeGoal;
-use regrow_model::observed::EndpointState;
+use regrow_model::observed::{EndpointState, Role};
 use regrow_model::plan::Rule;
 use regrow_model::{Held, Kind, Name, Standing, Time, View};
 use std::collections::{BTreeMap, BTreeSet};
@@ -56,6 +56,7 @@ pub fn write(page: &mut Page, known: Known<'_>) {
     );
     instances(page, known);
     checks(page, known);
+    roles(page, known);
     templates(page, known);
     held(page, known);
     backups(page, known);
@@ -126,6 +127,18 @@ fn checks(page: &mut Page, known: Known<'_>) {
         }
         for (state, count) in counts.into_iter().flat_map(|(pass, fail)| [("passing", pass), ("failing", fail)]) {
             metric.add(&[("service", service.as_str()), ("state", state)], f64::from(count));
+        }
+    }
+}
+
+/// The roles of the instances on this node.
+fn roles(page: &mut Page, known: Known<'_>) {
+    let help = "1 if an instance on this node is the healthy primary of its service, and otherwise 0.";
+    let mut metric = page.metric("regrow_primary", Gauge, help);
+    for (service, id, endpoint) in known.view.endpoints.on(known.node) {
+        if known.view.services.get(service).is_some_and(|service| service.spec.primary.is_some()) {
+            let is_primary = endpoint.role == Some(Role::Primary) && endpoint.state == EndpointState::Passing;
+            metric.add(&[("service", service.as_str()), ("slot", &id.to_string())], f64::from(is_primary));
         }
     }
 }

@@ -26,7 +26,8 @@ pub(super) fn lines(out: &mut String, status: &Status, instances: &[InstanceStat
         };
         let used = usage.instance(&instance.id);
         let used = used.map(|used| format!("CPU {:>3.0}%  memory {:>4}  ", used.cpu_percent, size(used.memory_bytes)));
-        let notes = used.unwrap_or_default() + &restarted;
+        let role = instance.role.map(|role| format!("{}  ", role.as_str())).unwrap_or_default();
+        let notes = role + &used.unwrap_or_default() + &restarted;
         let id = instance.id.to_string();
         let text = format!("  {id:<width$}  {state} {age:>7}  {node:<nodes$}:{:<5}  {pid:<11}  {notes}", instance.port);
         let _ = writeln!(out, "{}", text.trim_end());
@@ -45,11 +46,12 @@ pub(super) fn table(out: &mut String, status: &Status, instances: &[InstanceStat
     let _ = writeln!(out, "{}", paint.dim(&head));
     for instance in instances {
         let used = usage.instance(&instance.id);
+        let role = instance.role.map(|role| format!("  {}", role.as_str())).unwrap_or_default();
         let cpu = used.map_or("-".to_owned(), |used| format!("{:.0}%", used.cpu_percent));
         let memory = used.map_or("-".to_owned(), |used| size(used.memory_bytes));
         let _ = writeln!(
             out,
-            "  {:<width$}  {} {:>7}  {:<nodes$}  {:<5}  {:>8}  {cpu:>4}  {memory:>6}",
+            "  {:<width$}  {} {:>7}  {:<nodes$}  {:<5}  {:>8}  {cpu:>4}  {memory:>6}{role}",
             instance.id.to_string(),
             paint.state(&instance.state, 11),
             age(instance, status.at),
@@ -136,6 +138,7 @@ mod tests {
             state: "healthy".to_owned(),
             pid: Some(31126),
             container: None,
+            role: None,
             blocked: false,
             start_ticks: None,
             port: 20000,
@@ -185,6 +188,7 @@ mod tests {
             deploys: Vec::new(),
             services: Vec::new(),
             groups: vec![GroupStatus {
+                primary_problem: None,
                 image: None,
                 name: name("web"),
                 size: 2,

@@ -15,6 +15,7 @@ use crate::features::route::{self, ProxyStatus, RouteState, RouteStatus};
 use crate::features::secret::{self, KeyProblem};
 use crate::features::{Roster, condition, group, member};
 use regrow_model::observed::{Inputs, Phase};
+use regrow_model::primary::Primary;
 use regrow_model::{Digest, Entry, Held, InstanceId, Key, Name, Revision, Standing, Time, View, desired, observed};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -199,6 +200,9 @@ pub struct GroupStatus {
     pub image: Option<String>,
     /// A rolling replacement under way or the version that was refused, for people.
     pub rollout: Option<String>,
+    /// Why its service has no confirmed primary, if it needs one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub primary_problem: Option<String>,
     /// Every instance is of the version that the group is to have, and has been healthy for long enough to count. After
     /// a roll-back that is the last good version.
     #[serde(default = "yes")]
@@ -323,6 +327,10 @@ pub fn status(view: &View, held: &[Held], now: Time) -> Status {
 }
 
 pub(super) fn is_broken(group: &GroupStatus) -> bool {
+    // Until all instances are healthy, their own states decide: a first start has no primary either.
+    if group.primary_problem.is_some() && group.healthy >= group.size as usize {
+        return true;
+    }
     group.instances.iter().any(|instance| {
         instance.blocked
             || matches!(instance.state.as_str(), "failing" | "backing off" | "exited" | "lost" | "unreachable")
@@ -475,6 +483,7 @@ fn group_status(
         healthy: instances.iter().filter(|instance| instance.healthy).count(),
         version: version.map_or_else(|| "-".to_owned(), |version| version.short()),
         rollout: refused.or(rolling),
+        primary_problem: Primary::problem_of_group(view, name).map(|problem| problem.to_string()),
         settled: standing.settled,
         watched: standing.watched,
         on_trial: standing.on_trial,

@@ -53,6 +53,9 @@ fn text(status: &Status, usage: &Usage, layout: Layout, colour: bool) -> String 
         if let Some(rollout) = &group.rollout {
             let _ = writeln!(out, "  {}", paint.paint("33", rollout));
         }
+        if let Some(problem) = &group.primary_problem {
+            let _ = writeln!(out, "  {}", paint.paint("31", problem));
+        }
         match layout {
             Layout::Lines => instances::lines(&mut out, status, &group.instances, usage, &paint),
             Layout::Wide => instances::table(&mut out, status, &group.instances, usage, &paint),

@@ -7,7 +7,7 @@ use crate::reconcile::Transaction;
 use regrow_model::data::DataState;
 use regrow_model::event::EventKind;
 use regrow_model::key::{Change, Record};
-use regrow_model::observed::{Data, Endpoint, EndpointState};
+use regrow_model::observed::{Data, Endpoint, EndpointState, Role};
 use regrow_model::registry::{ENTRIES_MAX, Id, Registration};
 use regrow_model::secret::is_covered;
 use regrow_model::worker::REGISTERS;
@@ -175,7 +175,8 @@ impl<'a> Rights<'a> {
         let old = view.endpoints.get(service).and_then(|all| all.get(id)).filter(|old| old.node == new.node);
         let is_here = view.assignments.get(id).is_some_and(|it| it.node == new.node);
         if old.is_some_and(|old| (old.incarnation, old.address.as_str(), old.port, old.canary) == place) {
-            return is_here || new.state != EndpointState::Passing;
+            let draws_traffic = new.state == EndpointState::Passing || new.role == Some(Role::Primary);
+            return is_here || !draws_traffic;
         }
         let Some(it) = self.assignment(id) else { return false };
         of_version(view, &id.group, it).is_some_and(|group| {

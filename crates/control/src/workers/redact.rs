@@ -1,6 +1,7 @@
 //! A record as a worker gets it: without the parts that only other nodes need.
 
 use regrow_model::registry::Checks;
+use regrow_model::spec::{Check, CheckKind};
 use regrow_model::{Entry, Key, View, desired, observed};
 use serde::Serialize;
 use std::sync::Arc;
@@ -31,7 +32,7 @@ pub(super) fn json(view: &View, key: &Key, with_details: bool) -> Option<Arc<[u8
         Key::DesiredGroup(name) => edited(view.groups.get(name), hides, without_settings),
         Key::Group(name) if hides => edited(view.group_status.get(name), true, versions_without_settings),
         Key::Group(name) => edited(view.group_status.get(name), true, without_jobs),
-        Key::DesiredService(name) => edited(view.services.get(name), hides, |it| it.spec.checks.clear()),
+        Key::DesiredService(name) => edited(view.services.get(name), hides, without_checks),
         Key::Service(name) => whole(view.service_index.get(name)),
         Key::Endpoint(service, id) => edited(view.endpoints.get(service)?.get(id), hides, |it| it.checks.clear()),
         Key::Registration(node, id) => {
@@ -76,6 +77,14 @@ fn for_workers(cluster: &mut desired::Cluster) {
 
 fn without_jobs(group: &mut observed::Group) {
     group.good.iter_mut().chain(&mut group.previous).for_each(|version| version.jobs.clear());
+}
+
+/// The proxy of a caller must still know that the service has a primary.
+fn without_checks(service: &mut desired::Service) {
+    service.spec.checks.clear();
+    if let Some(check) = service.spec.primary.as_deref_mut() {
+        *check = Check::new(CheckKind::Process);
+    }
 }
 
 fn without_settings(group: &mut desired::Group) {

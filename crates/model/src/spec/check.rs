@@ -54,6 +54,10 @@ pub struct Check {
     /// The clock of the endpoint's node differs from the cluster's by at most this much.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     clock: Option<Span>,
+    /// The port to connect to, at the endpoint's address. Default: the endpoint's own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 65_535))]
+    pub port: Option<u16>,
     /// With `http`, short for the header `Host`. Default: the first domain of the service's route.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub host: Option<String>,
@@ -151,6 +155,7 @@ impl Check {
             mysql: None,
             galera: None,
             clock: None,
+            port: None,
             host: None,
             headers: BTreeMap::new(),
             user: None,
@@ -195,6 +200,7 @@ impl Check {
             mysql,
             galera,
             clock,
+            port: _,
             host: _,
             headers: _,
             user: _,
@@ -251,6 +257,13 @@ impl Check {
     /// How it looks, for people and as its key in records: `http /healthz`, `tcp`, `script check-it --fast`, `process`.
     /// A command of more than [`limits::CHECK_LABEL_LENGTH_MAX`] characters is cut and told apart by its digest.
     pub fn label(&self) -> String {
+        match self.port {
+            Some(port) => format!("{} at port {port}", self.label_of_kind()),
+            None => self.label_of_kind(),
+        }
+    }
+
+    fn label_of_kind(&self) -> String {
         match self.kind() {
             CheckKind::Http(target) => match self.host_header().or(self.host.as_ref()) {
                 Some(host) => format!("http {target} of {host}"),

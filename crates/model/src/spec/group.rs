@@ -48,6 +48,10 @@ pub struct Group {
     /// backup. All that was written after that backup is missing there. Default: it waits for its node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restore_lost_after: Option<Span>,
+    /// When the node with an instance's data has been gone for so long, and another instance is the primary, it starts empty
+    /// on another node. Its program must then copy the primary's data. Default: it waits for its node.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rebuild_lost_after: Option<Span>,
     /// What runs them: `process`, which is the default, or `docker`. With `ec2` it is a group of machines, with other keys.
     #[serde(default)]
     pub provider: Provider,
@@ -209,6 +213,10 @@ fn add_short_forms(schema: &mut schemars::Schema) {
         "description": "Short for a service of the group's name with one check: a path for HTTP, or a whole check.",
         "anyOf": [{"type": "string"}, {"$ref": "#/$defs/Check"}]
     });
+    keys["primary"] = serde_json::json!({
+        "description": "Short for `primary` of the group's service: a path for HTTP, or a whole check.",
+        "anyOf": [{"type": "string"}, {"$ref": "#/$defs/Check"}]
+    });
     keys["domain"] = serde_json::json!({
         "description": "Short for a route of the group's name, with HTTPS. More keys of that route go into `routes`.",
         "$ref": "#/$defs/Domains"
@@ -337,9 +345,27 @@ pub struct Hooks {
     /// time, fails the start.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub on_boot: Option<Hook>,
+    /// Before a planned stop of the primary, to promote a replica. The primary serves until that has happened, the run has
+    /// failed, or its time is over.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub switchover: Option<Hook>,
     /// When it has drained: it is told to stop when the run has ended, well or not, or its time is over.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub before_stop: Option<Hook>,
+}
+
+impl Hooks {
+    /// Those that are set.
+    pub fn all(&self) -> impl Iterator<Item = &Hook> {
+        let Hooks { on_boot, switchover, before_stop } = self;
+        [on_boot, switchover, before_stop].into_iter().flatten()
+    }
+
+    /// The same, to change them.
+    pub fn all_mut(&mut self) -> impl Iterator<Item = &mut Hook> {
+        let Hooks { on_boot, switchover, before_stop } = self;
+        [on_boot, switchover, before_stop].into_iter().flatten()
+    }
 }
 
 /// A job at a moment of an instance's life.
@@ -349,7 +375,7 @@ pub struct Hook {
     /// The job.
     pub job: Name,
     /// What its run is given. `${INSTANCE}`, `${GROUP}`, `${SLOT}`, `${NODE}`, `${ADDRESS}` and `${PORT}` in texts are the
-    /// instance's.
+    /// instance's. A switchover also has `${SUCCESSOR}`, `${SUCCESSOR_ADDRESS}` and `${SUCCESSOR_PORT}`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub parameters: BTreeMap<String, serde_json::Value>,
     /// Longest that it may take, waiting for a worker included. Default 10 min.

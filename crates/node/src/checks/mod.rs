@@ -147,13 +147,13 @@ impl Checks {
                 let what = What {
                     check: check.clone(),
                     address: target.address.clone(),
-                    port: target.port,
+                    port: check.port.unwrap_or(target.port),
                     directory: target.directory.clone(),
                     user: check.user.clone().or_else(|| target.user.clone()),
                     sandbox: target.sandbox.clone(),
                     secrets: target.secrets.clone(),
                     paths: target.paths.clone(),
-                    start_checks: target.start_checks.clone(),
+                    start_checks: target.start_checks.clone().filter(|_| check.port.is_none()),
                 };
                 wanted.insert(id, (what, target.starting, target.starting_pid));
             }

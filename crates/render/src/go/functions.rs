@@ -238,6 +238,6 @@ fn member(member: &Member) -> Value {
         ("Node", text(member.node())),
         ("Address", text(member.address())),
         ("Port", Value::Int(i64::from(member.port()))),
-        ("Tags", all(member.tags().iter().map(text))),
+        ("Tags", all(member.tags().map(text))),
     ])
 }

@@ -173,7 +173,7 @@ impl Object for Member {
             "node" => Value::from(self.node()),
             "address" => Value::from(self.address()),
             "port" => Value::from(self.port()),
-            "tags" => self.tags().iter().map(String::as_str).collect(),
+            "tags" => self.tags().collect(),
             _ => return None,
         })
     }

@@ -90,7 +90,7 @@ pub(super) fn checks(spec: &Spec, written: &Written<'_>, wrong: &mut Wrongs) {
             CheckKind::Exec(_) | CheckKind::Health | CheckKind::Process | CheckKind::Clock(_) => true,
             CheckKind::Http(_) | CheckKind::Tcp | CheckKind::Script(_) | CheckKind::Protocol(_) => false,
         };
-        let needs_none = !service.checks.is_empty() && service.checks.iter().all(needs_no_port);
+        let needs_none = !service.checks.is_empty() && service.all_checks().all(needs_no_port);
         let at = written.groups.get(name.as_str());
         let at = at.filter(|at| !at.get("port").is_written() && !group.is_on_host_network() && !needs_none);
         if let Some(at) = at {

@@ -91,18 +91,25 @@ fn after(group: &Group, at: &At<'_>, written: &Written<'_>, wrong: &mut Wrongs) 
 
 /// The variables that a hook's parameters may use.
 const HOOK_GIVEN: [&str; 6] = ["INSTANCE", "GROUP", "SLOT", "NODE", "ADDRESS", "PORT"];
+const SWITCHOVER_GIVEN: [&str; 3] = ["SUCCESSOR", "SUCCESSOR_ADDRESS", "SUCCESSOR_PORT"];
 
 fn hooks(group: &Group, at: &At<'_>, written: &Written<'_>, wrong: &mut Wrongs) {
     let at = at.get("hooks");
-    for (key, hook) in [("on_boot", &group.hooks.on_boot), ("before_stop", &group.hooks.before_stop)] {
+    for (key, hook, further) in [
+        ("on_boot", &group.hooks.on_boot, &[][..]),
+        ("switchover", &group.hooks.switchover, &SWITCHOVER_GIVEN),
+        ("before_stop", &group.hooks.before_stop, &[]),
+    ] {
+        let given = [&HOOK_GIVEN, further].concat();
         let Some(hook) = hook else { continue };
         let at = at.get(key);
         field::reference(&at.get("job"), "job", &hook.job, &written.jobs, wrong);
         field::positive(&at.get("within"), hook.within, wrong);
         for (name, value) in &hook.parameters {
-            let known = |name: &str| HOOK_GIVEN.contains(&name).then_some("");
+            let known = |name: &str| given.contains(&name).then_some("");
             if let Some(Err(error)) = value.as_str().map(|text| expand(text, known)) {
-                let help = "a hook knows ${INSTANCE}, ${GROUP}, ${SLOT}, ${NODE}, ${ADDRESS} and ${PORT}";
+                let variables = Vec::from_iter(given.iter().map(|name| format!("${{{name}}}")));
+                let help = format!("this hook knows {}", variables.join(", "));
                 wrong.value(&at.get("parameters").get(name), error.to_string(), help);
             }
         }

@@ -19,6 +19,7 @@ mod notify;
 mod order;
 mod pool;
 mod port;
+mod roles;
 mod route;
 mod schedule;
 mod scripts;
@@ -59,6 +60,7 @@ pub(super) fn check(spec: &Spec, root: &At<'_>, whole: bool, wrong: &mut Wrongs)
     for (name, object) in &spec.groups {
         if let Some(at) = written.groups.get(name.as_str()) {
             group::check(name, object, at, &written, wrong);
+            roles::check(spec, object, at, wrong);
         }
     }
     for (name, object) in &spec.templates {

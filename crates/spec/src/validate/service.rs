@@ -28,6 +28,9 @@ pub(super) fn check(service: &Service, at: &At<'_>, wrong: &mut Wrongs) {
             wrong.key(&at, message, help);
         }
     }
+    if let Some(check) = &service.primary {
+        primary(service, check, &at.get("primary"), wrong);
+    }
     let tags = at.get("tags");
     let mut seen = BTreeSet::new();
     for (index, tag) in service.tags.iter().enumerate() {
@@ -38,6 +41,26 @@ pub(super) fn check(service: &Service, at: &At<'_>, wrong: &mut Wrongs) {
         } else if !seen.insert(tag) {
             wrong.value(&at, format!("the tag {} is given twice", quoted(tag)), "leave one out");
         }
+    }
+}
+
+fn primary(service: &Service, check: &Check, at: &At<'_>, wrong: &mut Wrongs) {
+    if !one(check, at, wrong) {
+        return;
+    }
+    let is_url = matches!(check.kind(), CheckKind::Http(target) if !target.starts_with('/'));
+    if is_url || matches!(check.kind(), CheckKind::Process | CheckKind::Clock(_)) {
+        let help = "ask the instance itself, as in `primary: /primary` or `primary: {redis: {role: primary}}`";
+        wrong.key(at, "this check cannot tell the primary from a replica", help);
+    } else if service.checks.iter().all(Check::is_process) {
+        wrong.key(
+            at,
+            "`primary` needs a check of health beside it",
+            "add a `check` that the primary passes, and each replica that has caught up",
+        );
+    } else if service.checks.iter().any(|health| health.label() == check.label()) {
+        let help = "a check of health must pass on replicas too";
+        wrong.key(at, "`primary` is also a check of health, so every replica would fail", help);
     }
 }
 
@@ -73,6 +96,16 @@ fn one(check: &Check, at: &At<'_>, wrong: &mut Wrongs) -> bool {
             CheckKind::Clock(limit) => field::positive(&at, *limit, wrong),
             CheckKind::Http(_) | CheckKind::Tcp | CheckKind::Health | CheckKind::Process => {}
         }
+    }
+    let connects = match check.kind() {
+        CheckKind::Http(target) => target.starts_with('/'),
+        CheckKind::Tcp | CheckKind::Protocol(_) => true,
+        CheckKind::Script(_) | CheckKind::Exec(_) | CheckKind::Health | CheckKind::Process | CheckKind::Clock(_) => {
+            false
+        }
+    };
+    if check.port.is_some() && !connects {
+        wrong.key(&at.get("port"), "`port` is for checks that connect to the endpoint's address", "leave it out");
     }
     let (headers, user) = (at.get("headers"), at.get("user"));
     if headers.is_written() && !kinds.iter().any(|kind| matches!(kind, CheckKind::Http(_))) {

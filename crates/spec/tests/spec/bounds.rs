@@ -127,7 +127,7 @@ fn places() {
     assert_eq!(
         told[0].render(text, false),
         "error: there is no key `sise` in `services.web`\n --> regrow.yaml:3:25 (services.web.sise)\n  |\n\
-         3 |   web: {tags: [\"äöü→\"], sise: 1}\n  |                         ^^^^\n  = help: the keys here are: `checks`, `tags`, `dns`\n"
+         3 |   web: {tags: [\"äöü→\"], sise: 1}\n  |                         ^^^^\n  = help: the keys here are: `checks`, `primary`, `tags`, `dns`\n"
     );
     let first = "\u{feff}clusters: shop\n";
     assert_eq!((errors(first)[0].line, errors(first)[0].column), (1, 1));

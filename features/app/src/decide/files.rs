@@ -95,7 +95,8 @@ pub(super) fn prefixes(path: &str) -> impl Iterator<Item = &str> {
 /// The files that an object's secrets are in.
 pub(super) fn secret_files(definition: &Definition) -> Vec<String> {
     match definition {
-        Definition::Service(service) => (service.checks.iter())
+        Definition::Service(service) => service
+            .all_checks()
             .filter_map(
                 |check| if let CheckKind::Protocol(it) = check.kind() { it.secret()?.file.clone() } else { None },
             )

@@ -147,6 +147,21 @@ impl Shop {
 }
 
 #[test]
+fn a_commit_whose_check_finds_no_primary_is_rolled_back() {
+    let with_check =
+        |path| files(&format!("groups: {{db: {{command: [db], size: 2, check: /up, primary: {path}}}}}"), &[]);
+    let mut shop = Shop::new("");
+    shop.world.primaries.insert("db-0".parse().expect("an instance"));
+    shop.push_files(with_check("/primary"), true).pass(60);
+    shop.push_files(with_check("/typo"), true).pass(3);
+    let primaries = std::mem::take(&mut shop.world.primaries);
+    shop.pass(65);
+    shop.world.primaries = primaries;
+    shop.pass(30);
+    assert!(shop.last().contains("rolled back") && shop.last().contains("there is no primary"), "{}", shop.last());
+}
+
+#[test]
 fn a_commit_that_removes_all_groups_waits_for_a_retry() {
     let mut shop = Shop::new("");
     shop.push("v1", "v1").pass(60);

@@ -47,7 +47,7 @@ pub(super) fn resolve(inputs: &ReleaseInputs, spec: &mut Spec, tree: &mut Tree) 
 }
 
 fn check_group(group: &Group, service: Option<&Service>) -> Result<(), SandboxConflict> {
-    if service.is_some_and(|service| service.checks.iter().any(|check| check.user.is_some())) {
+    if service.is_some_and(|service| service.all_checks().any(|check| check.user.is_some())) {
         return Err(SandboxConflict::CheckUser);
     }
     if group.is_on_host_network() {

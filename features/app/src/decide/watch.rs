@@ -22,8 +22,7 @@ pub(super) fn paths(definitions: &BTreeMap<Ref, Definition>, tree: &Tree) -> Res
             Definition::Group { spec, .. } => of_group(tree, spec, &mut paths).map_err(|why| why.of(object))?,
             Definition::Service(service) => {
                 let scripts = service
-                    .checks
-                    .iter()
+                    .all_checks()
                     .filter_map(|check| if let CheckKind::Script(words) = check.kind() { Some(words) } else { None });
                 of_commands(tree, scripts.flatten().collect(), &mut paths)
             }

@@ -61,6 +61,6 @@ fn topic(kind: EventKind) -> Option<Topic> {
         | RolloutStarted | RolloutDone | Installed | Loaded | Pulled | DockerReady | BackupRecovered | BackupStop
         | DeployStarted | FetchRecovered | DriftEnded | SecretSet | KeyRotated | Launched | LaunchRefused
         | MachineNotice | Terminated | CloudRecovered | Claimed | Released | NodeRecovered | ProxyReady
-        | NetworkChanged | CertificateIssued | Canary | DeployAsked | DataRestore | Unknown => None,
+        | NetworkChanged | CertificateIssued | Canary | DeployAsked | DataRestore | RoleChanged | Unknown => None,
     }
 }

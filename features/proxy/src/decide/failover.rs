@@ -2,7 +2,7 @@
 //!
 //! A client sees only its connection to HAProxy, which stays healthy when the server behind it hangs or loses power.
 
-use regrow_control::features::registry::{Catalog, Endpoint};
+use regrow_control::features::registry::{Catalog, Endpoint, Targets};
 use regrow_model::observed::EndpointState;
 use regrow_model::registry::Id;
 use regrow_model::{Name, Time};
@@ -14,7 +14,7 @@ use std::time::Duration;
 /// to another server by then.
 const GRACE: Duration = Duration::from_millis(2_500);
 
-/// An endpoint that has failed.
+/// An endpoint that has failed, or is no longer the primary.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct FailedEndpoint {
     pub(crate) service: Name,
@@ -37,7 +37,7 @@ impl Failover {
         let before = std::mem::replace(&mut self.catalog, catalog.clone());
         for name in catalog.services.changed_since(&before.services) {
             if let Ok(service) = Name::new(name) {
-                self.compare(&service, before.service(name).1, catalog.service(name).1, now.after(GRACE));
+                self.compare(&service, &before, catalog, now.after(GRACE));
             }
         }
     }
@@ -57,18 +57,22 @@ impl Failover {
         self.deadlines.remove(endpoint);
     }
 
-    fn compare(&mut self, service: &Name, old: &[Endpoint], new: &[Endpoint], deadline: Time) {
+    fn compare(&mut self, service: &Name, before: &Catalog, after: &Catalog, deadline: Time) {
+        let (_, old) = before.service(service.as_str());
+        let (_, new) = after.service(service.as_str());
+        let old_targets = before.targets(service);
+        let targets = after.targets(service);
         let key = |endpoint: &Endpoint| FailedEndpoint {
             service: service.clone(),
             name: super::rotation::endpoint_name(endpoint),
             node: endpoint.node.name.clone(),
         };
         for endpoint in new {
-            if endpoint.has_failed() {
-                if !find(old, endpoint).is_some_and(Endpoint::has_failed) {
+            if must_close(targets, endpoint) {
+                if !find(old, endpoint).is_some_and(|earlier| must_close(old_targets, earlier)) {
                     self.deadlines.entry(key(endpoint)).or_insert(deadline);
                 }
-            } else if !self.is_idle() && endpoint.is_in_rotation() {
+            } else if !self.is_idle() && targets.has(endpoint) {
                 self.deadlines.remove(&key(endpoint));
             }
         }
@@ -79,6 +83,14 @@ impl Failover {
                 self.deadlines.entry(key(endpoint)).or_insert(deadline);
             }
         }
+    }
+}
+
+/// A pool would keep its connections to a former primary, which refuses writes or loses them.
+fn must_close(targets: &Targets, endpoint: &Endpoint) -> bool {
+    match targets {
+        Targets::InRotation => endpoint.has_failed(),
+        Targets::Primary(_) => !targets.has(endpoint),
     }
 }
 
@@ -100,6 +112,7 @@ mod tests {
     fn catalog(node: &str, state: EndpointState) -> Arc<Catalog> {
         let name = |text| Name::new(text).unwrap();
         let endpoint = observed::Endpoint {
+            role: None,
             node: name(node),
             instance: "db-0".parse().unwrap(),
             incarnation: 1,

@@ -13,6 +13,7 @@ use regrow_model::app::{Phase, Release, Rollout, Verdict};
 use regrow_model::desired::Goal;
 use regrow_model::observed::{EndpointState, Stage};
 use regrow_model::plan::Rule;
+use regrow_model::primary::{ELECTION_TIME, Primary};
 use regrow_model::{Definition, Digest, Kind, Name, Ref, Revision, Time, View, observed};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -92,7 +93,7 @@ pub(super) fn of_rollout(deploy: Deploy<'_>, rollout: &Rollout, release: &Releas
     };
     let grace = if groups == Health::Healthy { Duration::ZERO } else { TEMPLATE_GRACE };
     let templates = names(Kind::Template).map(|name| of_template(view, name, grace, now));
-    let services = names(Kind::Service).map(|name| of_service(view, name, since));
+    let services = names(Kind::Service).map(|name| of_service(view, name, since, now));
     match (groups, worst(templates.chain(services).chain([of_routes(view, &names(Kind::Route).collect())]))) {
         // The others mostly wait for the groups.
         (groups @ Health::Waiting(_), Health::Waiting(_)) => groups,
@@ -105,8 +106,8 @@ pub(super) fn watch_time(deploy: Deploy<'_>, release: &Release) -> Duration {
     let touched = deploy.touched(release);
     let changed = touched.iter().filter(|object| deploy.current().objects.contains_key(object));
     let checks = changed.flat_map(|object| match release.objects.get(object).map(|new| &new.definition) {
-        Some(Definition::Service(service)) => service.checks.as_slice(),
-        _ => &[],
+        Some(Definition::Service(service)) => service.all_checks().collect(),
+        _ => Vec::new(),
     });
     let times = checks.map(|check| (check.interval.0 + check.timeout.0).saturating_mul(check.fall + 1));
     let is_unchecked = |object| match release.objects.get(object).map(|new| &new.definition) {
@@ -217,6 +218,9 @@ pub(super) fn of_group(view: &View, name: &Name, since: Time, now: Time) -> Heal
     let Some((id, assignment)) =
         new().filter(|(id, _)| !view.is_healthy(id)).max_by_key(|(_, assigned)| assigned.crashes)
     else {
+        if let Some(problem) = Primary::problem_of_group(view, name).filter(|_| new().next().is_some()) {
+            return Health::Waiting(format!("{object}: {problem}"));
+        }
         if canary::is_pending(view, name) {
             return Health::Waiting(format!("{object}: the canary has not started; see `regrow explain {object}`"));
         }
@@ -259,13 +263,31 @@ fn of_placement(deploy: Deploy<'_>, touched: &BTreeSet<Ref>, now: Time) -> Optio
 }
 
 /// A wrong check takes all endpoints out of rotation at once, so the first one that fails it ends the rollout.
-fn of_service(view: &View, name: &Name, since: Time) -> Health {
+fn of_service(view: &View, name: &Name, since: Time, now: Time) -> Health {
+    // Checks can fail for a moment during a switchover.
+    let has_roles = Primary::of(view, name).is_some();
+    let verdict = |began: Time, why: String| {
+        let text = format!("service/{name}: {why}");
+        if has_roles && now.since(began.max(since)) < ELECTION_TIME {
+            Health::Waiting(text)
+        } else {
+            Health::Failed(text)
+        }
+    };
     let endpoints = view.endpoints.get(name).into_iter().flatten();
     let failing = endpoints.filter(|(_, endpoint)| endpoint.state == EndpointState::Failing && endpoint.since >= since);
-    worst(failing.filter_map(|(id, endpoint)| {
+    let failures = failing.filter_map(|(id, endpoint)| {
         let (label, check) = endpoint.checks.iter().find(|(_, check)| !check.passing)?;
-        Some(Health::Failed(format!("service/{name}: {id} fails its check {label}: {}", check.output)))
-    }))
+        Some(verdict(endpoint.since, format!("{id} fails its check {label}: {}", check.output)))
+    });
+    worst(failures.chain(lost_primary(view, name).map(|(began, problem)| verdict(began, problem.to_string()))))
+}
+
+/// Since when and why a service has no primary, as after a wrong change of its check. A new version is judged by its group.
+fn lost_primary<'a>(view: &'a View, service: &Name) -> Option<(Time, Primary<'a>)> {
+    let group = &view.endpoints.get(service)?.keys().next()?.group;
+    let status = view.group_status.get(group).filter(|status| status.good.is_some() && status.rollout.is_none())?;
+    status.without_primary_since.zip(Primary::problem_of_group(view, group))
 }
 
 /// Certificates do not count: they depend on DNS and on an authority, not on the commit.

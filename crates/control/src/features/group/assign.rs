@@ -38,6 +38,7 @@ pub(super) fn assignment(
         incarnation: life.incarnation,
         goal: Goal::Run,
         version: target.version,
+        successor: None,
         canary: None,
         address: place.address,
         port: place.port,

@@ -1,11 +1,12 @@
 //! Which live instances of a group must go: those whose checks fail, those of another version, and those on the wrong node.
 
 use super::balance::{Balance, Mobility};
+use super::roles::Roles;
 use super::turn::Turn;
 use super::{home, leave, status};
 use crate::features::{Member, condition, image, network, span};
 use regrow_model::desired::{Goal, NodeGoal};
-use regrow_model::observed::EndpointState;
+use regrow_model::observed::{EndpointState, Role};
 use regrow_model::plan::{Held, Rule};
 use regrow_model::spec::TimeLimit;
 use regrow_model::{CauseId, InstanceId, Kind, Ref};
@@ -88,10 +89,12 @@ impl<'a> Turn<'_, 'a> {
             old.retain(|(member, _)| member.assignment.version == self.target.version);
         }
         let mut retired = BTreeSet::new();
+        let is_stalled = self.roles() == Roles::Stalled;
         overdue.sort_by_key(|(member, _)| member.assignment.at);
         for (member, why) in overdue {
             // A crash loop beside it is no reason to leave this one as it is.
-            if under_way - looping >= most {
+            let waits = under_way - looping >= most && !is_stalled;
+            if waits || self.awaits_new_primary(member) {
                 break;
             }
             under_way += 1;
@@ -99,12 +102,16 @@ impl<'a> Turn<'_, 'a> {
             retired.insert(member.id);
         }
         let short = self.target.version.short();
-        old.sort_by_key(|(member, _)| member.is_healthy());
+        old.sort_by_key(|(member, _)| (member.is_healthy(), member.is_primary()));
         for (member, _) in old.into_iter().filter(|(_, now)| *now) {
             let healthy = member.is_healthy();
-            // One that serves nobody need not wait before it leaves its node.
-            let waits = under_way >= most && (healthy || member.assignment.version != self.target.version);
-            if waits || healthy && available <= floor {
+            // One that serves nobody need not wait before it leaves its node, or if the others cannot recover without it.
+            let skips_queue = !healthy && (member.assignment.version == self.target.version || is_stalled);
+            let waits = under_way >= most && !skips_queue;
+            if waits || healthy && available <= floor || self.awaits_new_primary(member) {
+                break;
+            }
+            if member.is_primary() && (!retired.is_empty() || self.awaits_replicas(member, kept)) {
                 break;
             }
             under_way += 1;
@@ -149,7 +156,7 @@ impl<'a> Turn<'_, 'a> {
 
     fn mobility(&self, available: u32, is_steady: bool) -> Mobility {
         let spec = &self.wanted.spec;
-        if spec.has_data() || spec.placement.per_node.is_some() {
+        if spec.has_data() || spec.placement.per_node.is_some() || self.roles() != Roles::Unused {
             return Mobility::Fixed;
         }
         if self.members.iter().any(|member| member.assignment.goal != Goal::Run && member.is_live()) {
@@ -209,8 +216,9 @@ impl<'a> Turn<'_, 'a> {
         let (_, endpoint) = member.endpoint?;
         let running = member.running_since().filter(|_| !member.life().is_some_and(|life| life.is_booting()))?;
         let spec = &self.wanted.spec;
-        // A database that is stopped during its recovery has to begin it again.
-        let may_recover = endpoint.state == EndpointState::Starting;
+        // A database that is stopped during its recovery has to begin it again. A replica also recovers after a failover.
+        let follows_primary = endpoint.role == Some(Role::Replica) && self.roles() == Roles::Settled;
+        let may_recover = endpoint.state == EndpointState::Starting || follows_primary;
         let patience = if may_recover { TimeLimit::ReplaceFailing.of(spec) } else { spec.replace_failing.0 };
         let graced = running.after(spec.grace.0);
         let due = match endpoint.state {

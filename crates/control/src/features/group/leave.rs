@@ -2,13 +2,14 @@
 
 use super::cluster::Cluster;
 use super::pool::DrainState;
+use super::switchover::{self, Switchover};
 use crate::features::service::endpoint;
 use crate::features::{Member, record, route};
 use regrow_model::desired::{Assignment, Goal};
 use regrow_model::key::{Change, Key, Record};
 use regrow_model::observed::EndpointState;
 use regrow_model::plan::{Disruption, Held, Rule};
-use regrow_model::{CauseId, Plan, Planned, Ref, spec};
+use regrow_model::{CauseId, InstanceId, Plan, Planned, Ref, spec};
 use std::time::Duration;
 
 /// Takes an instance away for good, one step: tell it to leave, wait, remove what is left of it. `others`: how many
@@ -52,9 +53,14 @@ fn would_leave_gap(cluster: &Cluster<'_>, member: &Member<'_>) -> bool {
 /// `doubted`: it is alive, and the only thing against it is that its checks fail.
 pub(super) fn retire(cluster: &Cluster<'_>, member: &Member<'_>, why: &str, cause: &CauseId, doubted: bool) -> Planned {
     let pooled = member.endpoint.is_some_and(|(_, endpoint)| endpoint.state == EndpointState::Passing);
-    let goal = if pooled { Goal::Drain } else { Goal::Stop };
-    let next = Assignment { goal, cause: cause.clone(), at: cluster.now, ..Assignment::clone(member.assignment) };
-    let verb = if pooled { "drain" } else { "stop" };
+    let leaving = if member.is_primary() {
+        switchover::stop_primary(cluster.view, member, cluster.roster.members(&member.id.group), |_| true)
+    } else {
+        let goal = if pooled { Goal::Drain } else { Goal::Stop };
+        Assignment { goal, ..Assignment::clone(member.assignment) }
+    };
+    let next = Assignment { cause: cause.clone(), at: cluster.now, ..leaving };
+    let verb = if next.goal == Goal::Drain { "drain" } else { "stop" };
     let mut planned = put(member, next, format!("{verb} {}: {why}", member.id));
     planned.disrupts =
         Some(Disruption { group: member.id.group.clone(), instance: member.id.clone(), destroys_alive: doubted });
@@ -71,6 +77,9 @@ pub(super) fn retire(cluster: &Cluster<'_>, member: &Member<'_>, why: &str, caus
 /// absence the guard is waited for no longer than `drain`. Nor is it by the first of a group all of whose instances
 /// leave: they were told to when fewer were wanted.
 pub(super) fn drain(cluster: &mut Cluster<'_>, member: &Member<'_>, others: u32) {
+    if let Some(successor) = &member.assignment.successor {
+        return await_switchover(cluster, member, successor);
+    }
     let group = cluster.view.groups.get(&member.id.group);
     let spec = group.map(|group| &group.spec).or_else(|| {
         let status = cluster.view.group_status.get(&member.id.group);
@@ -110,6 +119,17 @@ pub(super) fn drain(cluster: &mut Cluster<'_>, member: &Member<'_>, others: u32)
     let why = format!("requests in progress have up to {}", crate::features::span(linger));
     hold(&mut cluster.plan, member, why, Some(until));
     cluster.plan.recheck(until);
+}
+
+fn await_switchover(cluster: &mut Cluster<'_>, member: &Member<'_>, successor: &InstanceId) {
+    match Switchover::of(cluster, member) {
+        Switchover::Done => stop(cluster, member, "another instance is the primary"),
+        Switchover::Failed => stop(cluster, member, "its switchover has failed"),
+        Switchover::Running { until } => {
+            hold(&mut cluster.plan, member, format!("it waits for the switchover to {successor}"), Some(until));
+            cluster.plan.recheck(until);
+        }
+    }
 }
 
 /// Whether all of a group leave, and this is the first of them. A guard then waits for somebody to take their place, and

@@ -209,6 +209,20 @@ impl<'a> Placements<'a> {
         found.map(|(node, port)| self.take(node, port))
     }
 
+    /// The best node for an instance among all but these. It reserves nothing.
+    pub(super) fn best_except(
+        &self,
+        demand: Demand<'_>,
+        members: &[Member<'a>],
+        excluded: &BTreeSet<&Name>,
+    ) -> Option<&'a Name> {
+        let mut spread = self.spread(demand.group, members);
+        for part in &mut spread.parts {
+            part.nodes.retain(|(.., node)| !excluded.contains(node) && self.can_start(demand, node));
+        }
+        self.search(demand, &spread).ok().map(|(node, _)| node)
+    }
+
     fn search(&self, demand: Demand<'_>, spread: &Spread<'a>) -> Result<(&'a Name, u16), String> {
         let Demand { group, ports, .. } = demand;
         let mut parts: Vec<&Part<'_>> = spread.parts.iter().collect();

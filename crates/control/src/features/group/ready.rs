@@ -3,6 +3,7 @@
 use super::once;
 use crate::features::{Member, Roster};
 use regrow_model::desired::Goal;
+use regrow_model::primary::Primary;
 use regrow_model::{Kind, Name, Ref, Time, View};
 
 /// Whether a group has still to begin, and so must wait for what it comes after. Replacements of a group that is
@@ -38,7 +39,13 @@ pub(super) fn waits_for(view: &View, after: &[Ref], node: Option<&Name>) -> Opti
             // A replica waits for its node, perhaps for days. Once a database has been whole, the others are enough.
             let was_whole = view.group_status.get(&object.name).is_some_and(|status| status.good.is_some());
             let needed = if was_whole && group.spec.has_data() { group.spec.floor().max(1).min(size) } else { size };
-            (healthy < needed as usize).then(|| format!("{healthy} of {size} of {object} are healthy"))
+            if healthy < needed as usize {
+                return Some(format!("{healthy} of {size} of {object} are healthy"));
+            }
+            Primary::problem_of_group(view, &object.name).map(|problem| format!("{object}: {problem}"))
+        }
+        Kind::Service if let Some(primary) = Primary::of(view, &object.name) => {
+            (!primary.is_confirmed()).then(|| format!("{object}: {primary}"))
         }
         Kind::Service => {
             let none = crate::features::registry::in_rotation(view, &object.name) == 0;

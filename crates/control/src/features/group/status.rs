@@ -12,6 +12,7 @@ use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
 use regrow_model::observed::{self, Bad, EndpointState, GoodGroup, Rollout, Stage};
 use regrow_model::plan::{Held, Rule};
+use regrow_model::primary::{ELECTION_TIME, Primary};
 use regrow_model::spec::TimeLimit;
 use regrow_model::{CauseId, Kind, Name, Ref, Time, View, limits};
 use std::collections::BTreeMap;
@@ -48,6 +49,8 @@ pub(super) fn update(
         next.good = next.previous.take();
     }
     trial::extend(&mut next, all);
+    let primary_problem = Primary::problem_of_group(cluster.view, name);
+    next.without_primary_since = primary_problem.as_ref().map(|_| next.without_primary_since.unwrap_or(cluster.now));
     let good = is_good(&next);
     let known_bad = next.bad.iter().any(|bad| bad.version == version);
     let mut cause = target.cause.clone();
@@ -65,7 +68,14 @@ pub(super) fn update(
         Some(Verdict::Passed(_) | Verdict::Skipped(_)) | None => None,
     };
     let mut arrived = |member: &Member<'_>| member.assignment.version == version && has_arrived(cluster, member);
-    if late_failure.is_none() && size > 0 && kept.len() == size && kept.iter().all(&mut arrived) {
+    let have_all_arrived = late_failure.is_none() && size > 0 && kept.len() == size && kept.iter().all(&mut arrived);
+    let failed_election = match &primary_problem {
+        Some(problem) if have_all_arrived && !good && !known_bad && is_election_over(cluster, &next, kept) => {
+            Some((problem.to_string(), cause.clone()))
+        }
+        Some(_) | None => None,
+    };
+    if have_all_arrived && primary_problem.is_none() {
         if next.rollout.take().is_some() || !good {
             let message = format!("version {short} is rolled out: {size} of {size} instances are healthy");
             tell(EventKind::RolloutDone, message, &cause);
@@ -86,6 +96,7 @@ pub(super) fn update(
         }
     } else if let Some((reason, since)) = late_failure
         .or(lost_comparison)
+        .or(failed_election)
         .or_else(|| failure(cluster, target, health_within(target, &next), all, canary).filter(|_| !good && !known_bad))
     {
         cause = since;
@@ -134,10 +145,19 @@ pub(super) fn update(
     }
 }
 
+/// Whether a group without a primary has had the time to choose one, since the last of its instances became healthy.
+fn is_election_over(cluster: &mut Cluster<'_>, status: &observed::Group, members: &[Member<'_>]) -> bool {
+    let began = members.iter().filter_map(Member::healthy_since).chain(status.without_primary_since).max();
+    let due = began.unwrap_or(cluster.now).after(ELECTION_TIME);
+    if cluster.now < due {
+        cluster.plan.recheck(due);
+    }
+    cluster.now >= due
+}
+
 /// The jobs that a group's hooks name. Those in the group's folder stay in it when a link leads to another release.
 fn jobs_of_hooks(view: &View, group: &desired::Group) -> BTreeMap<Name, desired::Job> {
-    let hooks = group.spec.hooks.on_boot.iter().chain(&group.spec.hooks.before_stop);
-    let jobs = hooks.filter_map(|hook| {
+    let jobs = group.spec.hooks.all().filter_map(|hook| {
         let job = view.jobs.get(&hook.job)?;
         let root = if job.root == group.root { group.folder() } else { &job.root };
         Some((hook.job.clone(), desired::Job { root: root.to_owned(), ..desired::Job::clone(job) }))
@@ -204,6 +224,7 @@ pub(crate) fn standing(view: &View, roster: &Roster<'_>, name: &Name, now: Time)
         settled: is_blocked
             || members.len() == wanted.spec.size as usize
                 && members.iter().all(has_come)
+                && Primary::problem_of_group(view, name).is_none()
                 && (is_good || wanted.spec.size == 0),
         watched: members.iter().any(|member| trial::is_watched(view, status, member, now)),
         on_trial: is_good && wanted.spec.update.rollback && status.and_then(trial::ends_at).is_some(),

@@ -97,6 +97,7 @@ impl<'t, 'a> Turn<'t, 'a> {
                 steady.push(member);
             }
         }
+        self.recover_lost(&kept);
         self.remove(&kept, &extra, others);
         let created = self.create(missing);
         let replaced_first = kept.len() + created > self.wanted.spec.size as usize;
@@ -158,7 +159,7 @@ impl<'t, 'a> Turn<'t, 'a> {
         self.cluster.urgent.push(record(object, changes, why, &self.wanted.cause));
     }
 
-    /// Removes members that are too many. One that serves stays until those that are kept serve.
+    /// Removes members that are too many. One that serves stays until those that are kept serve, and the primary before any other.
     fn remove(&mut self, kept: &[Member<'a>], extra: &[Member<'a>], others: u32) {
         let size = self.wanted.spec.size;
         let serving = kept.iter().filter(|member| member.is_available()).count();
@@ -166,7 +167,8 @@ impl<'t, 'a> Turn<'t, 'a> {
             Some(_) => 0,
             None => (size as usize).saturating_sub(serving),
         };
-        for member in extra {
+        let (primaries, rest): (Vec<&Member<'a>>, Vec<_>) = extra.iter().partition(|member| member.is_primary());
+        for member in primaries.into_iter().chain(rest) {
             if lacking > 0 && member.is_available() {
                 lacking -= 1;
                 let why = format!("it serves until the other instances of group {} are healthy", self.name);

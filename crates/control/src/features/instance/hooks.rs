@@ -1,4 +1,4 @@
-//! Jobs that accompany an instance's life: `on_boot` and `before_stop` of its group.
+//! Jobs that accompany an instance's life: `on_boot`, `switchover` and `before_stop` of its group.
 //!
 //! Who carries runs out asks [`wanted`] what is to be run, and tells by [`hooked`] how it ended. A life begins with its boot
 //! in the record if its group had a hook then, so a hook that is added later boots nothing that runs already.
@@ -70,7 +70,7 @@ pub fn wanted(view: &View, node: &Name) -> Vec<Wanted> {
 /// The runs that instances on workers want now. The leader submits them, because workers have no access to the queue.
 pub fn wanted_on_workers(view: &View) -> Vec<Wanted> {
     let may_wait = |id: &InstanceId, assignment: &desired::Assignment| {
-        assignment.goal == Goal::Stop || view.instances.get(id).is_some_and(|it| it.is_booting())
+        assignment.goal != Goal::Run || view.instances.get(id).is_some_and(|it| it.is_booting())
     };
     let assignments = groups_with_hooks(view).flat_map(|group| view.assignments_of(group));
     let nodes: BTreeSet<&Name> =
@@ -87,7 +87,7 @@ pub fn has_hooks(view: &View) -> bool {
 fn groups_with_hooks(view: &View) -> impl Iterator<Item = &Name> {
     let good = view.group_status.iter().filter_map(|(name, status)| Some((name, &status.good.as_ref()?.group)));
     let versions = view.groups.iter().map(|(name, group)| (name, &**group)).chain(good);
-    versions.filter(|(_, it)| it.spec.hooks.on_boot.is_some() || it.spec.hooks.before_stop.is_some()).map(|it| it.0)
+    versions.filter(|(_, group)| group.spec.hooks.all().next().is_some()).map(|(name, _)| name)
 }
 
 fn of_member(view: &View, member: &Member<'_>) -> Option<Wanted> {
@@ -97,21 +97,25 @@ fn of_member(view: &View, member: &Member<'_>) -> Option<Wanted> {
             let hook = hook(view, member, Moment::OnBoot)?;
             (Moment::OnBoot, hook, life.since.after(hook.within.0), &life.cause)
         }
+        Goal::Drain if member.assignment.successor.is_some() && !life.hooks.contains_key(&Moment::Switchover) => {
+            let hook = hook(view, member, Moment::Switchover)?;
+            (Moment::Switchover, hook, member.assignment.at.after(hook.within.0), &member.assignment.cause)
+        }
         Goal::Stop => {
             let hook = hook(view, member, Moment::BeforeStop)?;
             (Moment::BeforeStop, hook, stops_at(view, member)?, &member.assignment.cause)
         }
         Goal::Run | Goal::Drain => return None,
     };
-    let parameters = given(hook, member);
+    let parameters = given(view, hook, member);
     let (instance, incarnation, job) = (member.id.clone(), life.incarnation, hook.job.clone());
     let earlier = earlier_version(view, member, moment).and_then(|good| good.jobs.get(&job)).cloned();
     Some(Wanted { instance, incarnation, moment, job, earlier, parameters, until, cause: cause.clone() })
 }
 
 /// The texts of a hook with what is known of the instance in them. The spec's rules let no other name in.
-fn given(hook: &Hook, member: &Member<'_>) -> BTreeMap<String, Value> {
-    let known: [(&str, String); 6] = [
+fn given(view: &View, hook: &Hook, member: &Member<'_>) -> BTreeMap<String, Value> {
+    let mut known = vec![
         ("INSTANCE", member.id.to_string()),
         ("GROUP", member.id.group.to_string()),
         ("SLOT", member.id.slot.to_string()),
@@ -119,6 +123,15 @@ fn given(hook: &Hook, member: &Member<'_>) -> BTreeMap<String, Value> {
         ("ADDRESS", member.assignment.address.clone()),
         ("PORT", member.assignment.port.to_string()),
     ];
+    if let Some((id, successor)) =
+        member.assignment.successor.as_ref().and_then(|id| view.assignments.get_key_value(id))
+    {
+        known.extend([
+            ("SUCCESSOR", id.to_string()),
+            ("SUCCESSOR_ADDRESS", successor.address.clone()),
+            ("SUCCESSOR_PORT", successor.port.to_string()),
+        ]);
+    }
     let lookup = |name: &str| known.iter().find(|(known, _)| *known == name).map(|(_, value)| value.as_str());
     let one = |value: &Value| match value {
         Value::String(text) => Value::String(expand(text, lookup).unwrap_or_else(|_| text.clone())),
@@ -149,13 +162,14 @@ pub(super) fn stops_at(view: &View, member: &Member<'_>) -> Option<Time> {
 }
 
 /// An instance's hook: as the newest spec says, for a removed group or an earlier version as the last good one said.
-fn hook<'a>(view: &'a View, member: &Member<'_>, moment: Moment) -> Option<&'a Hook> {
+pub(crate) fn hook<'a>(view: &'a View, member: &Member<'_>, moment: Moment) -> Option<&'a Hook> {
     let group = &member.id.group;
     let newest = view.groups.get(group).filter(|_| earlier_version(view, member, moment).is_none());
     let good = || Some(&view.group_status.get(group)?.good.as_ref()?.group);
-    let Hooks { on_boot, before_stop } = &newest.map(|group| &*group.value).or_else(good)?.spec.hooks;
+    let Hooks { on_boot, switchover, before_stop } = &newest.map(|group| &*group.value).or_else(good)?.spec.hooks;
     match moment {
         Moment::OnBoot => on_boot.as_ref(),
+        Moment::Switchover => switchover.as_ref(),
         Moment::BeforeStop => before_stop.as_ref(),
     }
 }
@@ -167,7 +181,7 @@ fn earlier_version<'a>(view: &'a View, member: &Member<'_>, moment: Moment) -> O
     let good = status.good.as_ref().filter(|good| good.version == member.assignment.version)?;
     let is_earlier = match moment {
         Moment::OnBoot => wanted.version() != good.version,
-        Moment::BeforeStop => Target::of(wanted, Some(status)).is_rollback(),
+        Moment::Switchover | Moment::BeforeStop => Target::of(wanted, Some(status)).is_rollback(),
     };
     is_earlier.then_some(good)
 }
@@ -197,6 +211,11 @@ pub fn hooked(view: &View, node: &Name, id: &InstanceId, incarnation: u64, hooke
         down(view, id, incarnation, &seen.cause, now, &mut changed.changes);
     }
     changed.changes.push(Change::Put(Record::Instance(id.clone(), Box::new(next))));
-    changed.events.push(Draft::new(EventKind::Hooked, Ref::instance(id), message, &seen.cause));
+    // Nothing else reports a primary that stops without a successor.
+    let is_incident = hooked.moment == Moment::Switchover && !hooked.succeeded;
+    let kind = if is_incident { EventKind::Failing } else { EventKind::Hooked };
+    let stop = view.assignments.get(id).filter(|_| hooked.moment == Moment::Switchover);
+    let cause = stop.map_or(&seen.cause, |assignment| &assignment.cause);
+    changed.events.push(Draft::new(kind, Ref::instance(id), message, cause));
     changed
 }

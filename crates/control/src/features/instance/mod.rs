@@ -20,6 +20,7 @@ pub(crate) mod status;
 mod stop;
 
 pub(crate) use cache::Cache;
+pub(crate) use hooks::hook;
 pub use hooks::{Hooked, Wanted, has_hooks, hooked, wanted, wanted_on_workers};
 pub(crate) use outcome::refused;
 pub use outcome::{ending, exited, found_restarted, outcome};
@@ -33,7 +34,7 @@ use super::{Member, Roster, image, record};
 use crate::features::release_files::awaited_by_instance;
 use regrow_model::desired::Goal;
 use regrow_model::event::{Draft, EventKind};
-use regrow_model::observed::{CheckStatus, Endpoint, EndpointState, Phase};
+use regrow_model::observed::{CheckStatus, Endpoint, EndpointState, Phase, Role};
 use regrow_model::{Key, Name, Plan, Planned, Ref, Standing, Time, View};
 
 /// What this node should do about the instances that are assigned to it, and about those that no longer are.
@@ -108,6 +109,9 @@ fn step(view: &View, member: &Member<'_>, now: Time) -> Step {
             let next = next.or_else(|| unchecked(view, member, now));
             next.map_or(Step::Nothing, Step::Record)
         }
+        (Goal::Drain, Some(_)) if member.assignment.successor.is_some() => {
+            taken_back(view, member, now).map_or(Step::Nothing, Step::Record)
+        }
         (Goal::Drain, Some(_)) => draining(member, now).map_or(Step::Nothing, Step::Record),
         (Goal::Run, Some(Phase::Exited)) | (Goal::Drain | Goal::Stop, _) => Step::Nothing,
     }
@@ -152,19 +156,22 @@ fn taken_back(view: &View, member: &Member<'_>, now: Time) -> Option<Planned> {
         let output = "has not run since the node came back".to_owned();
         (check.label(), CheckStatus { passing: false, output, since: now })
     };
-    let next = Endpoint {
-        state: EndpointState::Failing,
-        checks: checks.iter().filter(|check| !check.is_process()).map(unknown).collect(),
-        since: now,
-        cause: known.cause.clone(),
-        ..Endpoint::clone(current)
+    let mut next = Endpoint { since: now, cause: known.cause.clone(), ..Endpoint::clone(current) };
+    let message = if current.role == Some(Role::Primary) {
+        // It has had the connections all the time, and a wait for its checks would close them.
+        next.state = EndpointState::Passing;
+        "still running after its node returned, and no other instance has become the primary"
+    } else {
+        next.state = EndpointState::Failing;
+        next.checks = checks.iter().filter(|check| !check.is_process()).map(unknown).collect();
+        next.role = None;
+        "still running after its node returned; back in rotation when its checks pass"
     };
     let mut changes = Vec::new();
     endpoint::put(&mut changes, service, member.id, next, now);
     let why = format!("{} is running, and its node is back", member.id);
     let object = Ref::instance(member.id);
     let mut planned = record(object.clone(), changes, why, &known.cause);
-    let message = "still running after its node returned; back in rotation when its checks pass";
     planned.events.push(Draft::new(EventKind::Adopted, object, message, &known.cause));
     Some(planned)
 }

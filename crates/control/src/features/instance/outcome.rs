@@ -165,7 +165,8 @@ fn restarted(
     for (service, endpoints) in view.endpoints.iter().filter(|(service, _)| has_checks(view, service)) {
         if let Some(current) = endpoints.get(id).filter(|endpoint| endpoint.state == EndpointState::Passing) {
             let (state, checks) = (EndpointState::Starting, Default::default());
-            let next = Endpoint { state, checks, since: now, cause: cause.clone(), ..Endpoint::clone(current) };
+            let next =
+                Endpoint { state, role: None, checks, since: now, cause: cause.clone(), ..Endpoint::clone(current) };
             endpoint::put(&mut changes, service, id, next, now);
         }
     }

@@ -66,6 +66,7 @@ fn starting(group: &desired::Group, id: &InstanceId, assignment: &desired::Assig
     let mut changes = vec![Change::Put(Record::Instance(id.clone(), Box::new(instance)))];
     if let Some(service) = &group.spec.service {
         let record = Endpoint {
+            role: None,
             node: assignment.node.clone(),
             instance: id.clone(),
             incarnation: assignment.incarnation,

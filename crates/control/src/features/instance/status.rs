@@ -27,6 +27,9 @@ pub struct InstanceStatus {
     pub healthy: bool,
     /// One word for people: `healthy`, `starting`, `failing`, `draining`, `stopping`, `backing off`, `exited`, `unreachable`, `lost`.
     pub state: String,
+    /// Its role while it is healthy, if its service has a primary.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub role: Option<observed::Role>,
     /// It waits, because its node has no Docker that answers or cannot get its image.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub blocked: bool,
@@ -129,6 +132,7 @@ pub(crate) fn instance(view: &View, id: &InstanceId, assignment: &desired::Assig
         .flatten();
     let process = seen.and_then(|seen| seen.handle).and_then(Handle::process);
     InstanceStatus {
+        role: endpoint.and_then(|endpoint| endpoint.role).filter(|_| healthy),
         restarts: assignment.incarnation.saturating_sub(assignment.first_incarnation.unwrap_or(1)),
         id: id.clone(),
         incarnation: assignment.incarnation,

@@ -81,9 +81,9 @@ pub(super) fn down(
     changes: &mut Vec<Change>,
 ) {
     for (service, current) in view.endpoints.of(id).filter(|(_, endpoint)| endpoint.incarnation == incarnation) {
-        if current.state != EndpointState::Down {
+        if current.state != EndpointState::Down || current.role.is_some() {
             let state = EndpointState::Down;
-            let next = Endpoint { state, since: now, cause: cause.clone(), ..Endpoint::clone(current) };
+            let next = Endpoint { state, role: None, since: now, cause: cause.clone(), ..Endpoint::clone(current) };
             endpoint::put(changes, service, id, next, now);
         }
     }

@@ -87,8 +87,8 @@ fn candidate(view: &View, node: &Name, verdict: Revision) -> Option<Candidate> {
 
 /// Whether a check shows that healthy endpoints of the service accept connections. Otherwise their silence means nothing.
 fn listens(view: &View, service: &Name) -> bool {
-    let mut checks = view.services.get(service).into_iter().flat_map(|service| &service.spec.checks);
-    checks.any(|check| match check.kind() {
+    let checks = view.services.get(service).into_iter().flat_map(|service| &service.spec.checks);
+    checks.filter(|check| check.port.is_none()).any(|check| match check.kind() {
         CheckKind::Tcp => true,
         CheckKind::Http(target) => target.starts_with('/'),
         CheckKind::Protocol(_)

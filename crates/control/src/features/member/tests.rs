@@ -91,7 +91,8 @@ fn runs(world: &mut World, id: &InstanceId, state: EndpointState) {
     };
     world.put(Record::Instance(id.clone(), Box::new(seen)));
     let (address, port, instance, checks) = (wanted.address.clone(), wanted.port, id.clone(), BTreeMap::new());
-    let endpoint = Endpoint { node, instance, incarnation, address, port, state, checks, since, cause, canary: None };
+    let endpoint =
+        Endpoint { node, instance, incarnation, address, port, state, checks, since, cause, canary: None, role: None };
     world.put(Record::Endpoint(name("web"), id.clone(), Box::new(endpoint)));
 }
 

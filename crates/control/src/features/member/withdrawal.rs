@@ -20,7 +20,9 @@ pub(crate) fn withdraw(view: &View, node: &Name, cause: &CauseId, now: Time, cha
     let mut count = 0;
     for (service, id, current) in serving(view, node).take(ENDPOINTS_AT_ONCE) {
         let state = EndpointState::Down;
-        let next = Endpoint { state, since: now, cause: cause.clone(), ..current.clone() };
+        // Only a primary that has served until now stays the target of its service.
+        let role = current.role.filter(|_| current.state == EndpointState::Passing);
+        let next = Endpoint { state, role, since: now, cause: cause.clone(), ..current.clone() };
         changes.push(Change::Put(Record::Endpoint(service.clone(), id.clone(), Box::new(next))));
         services.insert(service);
         count += 1;

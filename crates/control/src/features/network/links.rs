@@ -2,6 +2,7 @@
 
 use regrow_model::limits::NAMED_INSTANCES_MAX;
 use regrow_model::link::{self, LinkPorts, ServiceLink};
+use regrow_model::primary::Primary;
 use regrow_model::spec::{Group, LinkVariable};
 use regrow_model::{InstanceId, Name, View};
 use std::collections::BTreeMap;
@@ -27,7 +28,10 @@ impl<'a> Addresses<'a> {
         Some(match variable {
             LinkVariable::Service(_) => format!("{address}:{}", link::PORT),
             LinkVariable::Instance(id) => instance(id.clone()),
-            LinkVariable::Members(_) => Vec::from_iter(link.instances().map(instance)).join(","),
+            LinkVariable::Members(group) => {
+                let size = self.view.groups.get(group)?.spec.size;
+                Vec::from_iter(link.instances().filter(|id| id.slot < size).map(instance)).join(",")
+            }
         })
     }
 
@@ -70,7 +74,13 @@ impl<'a> Addresses<'a> {
         match variable {
             LinkVariable::Service(name) => Some((self.service(name), ServiceLink::to(name))),
             LinkVariable::Instance(InstanceId { group, .. }) | LinkVariable::Members(group) => {
-                self.group(group, &self.view.groups.get(group)?.spec)
+                let (address, mut link) = self.group(group, &self.view.groups.get(group)?.spec)?;
+                // The primary of a group that shrinks stays until a replica has caught up with it.
+                if let Some(primary) = Primary::of(self.view, &link.service).and_then(|primary| primary.instance()) {
+                    let count = link.members.entry(group.clone()).or_default();
+                    *count = (*count).max(primary.slot + 1).min(NAMED_INSTANCES_MAX);
+                }
+                Some((address, link))
             }
         }
     }

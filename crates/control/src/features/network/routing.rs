@@ -2,7 +2,7 @@
 
 use super::snapshot::NetworkSnapshot;
 use regrow_model::link::{self, CallOrigin, ContainerAddress, LinkPorts, Served, ServiceLink};
-use regrow_model::observed::{Endpoint, EndpointState};
+use regrow_model::observed::{Endpoint, EndpointState, Role};
 use regrow_model::{InstanceId, Name};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddrV4};
@@ -91,8 +91,9 @@ impl NodeRouting {
                     remote.push((routed, (id.clone(), endpoint.node.clone())));
                 }
             }
-            let mut in_rotation = endpoints.iter().filter(|it| it.state == EndpointState::Passing);
-            self.udp.extend(in_rotation.find_map(|it| containers.get(&it.instance)).map(|it| (*address, *it)));
+            let targets = udp_targets(endpoints.iter().map(|endpoint| &**endpoint));
+            let container = targets.iter().find_map(|endpoint| containers.get(&endpoint.instance));
+            self.udp.extend(container.map(|container| (*address, *container)));
             for id in link.instances() {
                 let endpoint = endpoints.iter().find(|it| it.instance == id);
                 let target =
@@ -120,6 +121,16 @@ impl InstanceTarget {
         let to_endpoint = |port| Some((port, SocketAddrV4::new(address?, endpoint.port)));
         InstanceTarget { ports: published.into_iter().chain([link::PORT]).filter_map(to_endpoint).collect(), host }
     }
+}
+
+/// The endpoints in rotation. If they have roles, only an uncontested primary.
+fn udp_targets<'a>(endpoints: impl Iterator<Item = &'a Endpoint>) -> Vec<&'a Endpoint> {
+    let mut targets = Vec::from_iter(endpoints.filter(|endpoint| endpoint.state == EndpointState::Passing));
+    if targets.iter().all(|endpoint| endpoint.role.is_none()) {
+        return targets;
+    }
+    targets.retain(|endpoint| endpoint.role == Some(Role::Primary));
+    if targets.len() == 1 { targets } else { Vec::new() }
 }
 
 /// All links of a node, the newest last. Those of a container have its group.

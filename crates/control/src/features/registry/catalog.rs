@@ -1,6 +1,7 @@
 //! A snapshot of all services for the listeners, which share it without a lock.
 
 use super::{Endpoint, Node, Origin, Services};
+use regrow_model::primary::Primary;
 use regrow_model::registry::{Id, PreparedQuery, Registration};
 use regrow_model::{Entry, Key, Name, Revision, View};
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,6 +34,27 @@ pub struct Service {
     pub endpoints: Vec<Endpoint>,
     /// Whether DNS answers for it.
     pub in_dns: bool,
+    /// The endpoints that the proxy connects to.
+    pub targets: Targets,
+}
+
+/// The endpoints of a service that the proxy connects to.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Targets {
+    /// All that are in rotation.
+    InRotation,
+    /// Only this instance, also while its node counts as failed; `None`: connections wait for a primary.
+    Primary(Option<Id>),
+}
+
+impl Targets {
+    /// Whether an endpoint is among them.
+    pub fn has(&self, endpoint: &Endpoint) -> bool {
+        match self {
+            Targets::InRotation => endpoint.is_in_rotation(),
+            Targets::Primary(id) => endpoint.origin == Origin::Group && id.as_ref() == Some(&endpoint.id),
+        }
+    }
 }
 
 /// The parts of a catalog that changes of the view have outdated.
@@ -115,6 +137,11 @@ impl Catalog {
         service.map_or((self.removed, &[]), |service| (service.index, &service.endpoints))
     }
 
+    /// The endpoints of a service that the proxy connects to.
+    pub fn targets(&self, service: &Name) -> &Targets {
+        self.services.get(service.as_str()).map_or(&Targets::InRotation, |service| &service.targets)
+    }
+
     /// A node, by its name in any case.
     pub fn node(&self, name: &str) -> Option<&Arc<Node>> {
         self.nodes.get(name).or_else(|| self.nodes.values().find(|node| node.name.as_str().eq_ignore_ascii_case(name)))
@@ -143,20 +170,26 @@ impl Catalog {
         });
         let mut endpoints: Vec<Endpoint> = registered.collect();
         let mut in_dns = true;
+        let mut targets = Targets::InRotation;
         if let Ok(name) = Name::new(name) {
             in_dns = view.services.get(&name).and_then(|service| service.spec.dns).unwrap_or(true);
+            let primary = Primary::of(view, &name);
+            if let Some(primary) = &primary {
+                targets = Targets::Primary(primary.instance().map(Id::derived));
+            }
             let (_, known) = self.service(name.as_str());
             for endpoint in view.endpoints.get(&name).into_iter().flat_map(BTreeMap::values) {
                 let node = self.nodes.get(endpoint.node.as_str()).cloned();
                 let node = node.unwrap_or_else(|| Arc::new(Node::left(&Id::from(&endpoint.node))));
-                endpoints.push(Endpoint::of_instance(view, &name, endpoint, node, known));
+                let role = primary.as_ref().and_then(|primary| primary.published_role(endpoint));
+                endpoints.push(Endpoint::of_instance(view, &name, endpoint, role, node, known));
             }
         }
         if name == SERVERS {
             endpoints.extend(self.servers(view));
         }
         endpoints.sort_by(|a, b| (&a.node.name, &a.id).cmp(&(&b.node.name, &b.id)));
-        (!endpoints.is_empty()).then_some(Service { index: view.revision, endpoints, in_dns })
+        (!endpoints.is_empty()).then_some(Service { index: view.revision, endpoints, in_dns, targets })
     }
 
     fn servers(&self, view: &View) -> impl Iterator<Item = Endpoint> {
@@ -178,8 +211,8 @@ impl Catalog {
 }
 
 impl Service {
-    fn content(&self) -> (&[Endpoint], bool) {
-        (&self.endpoints, self.in_dns)
+    fn content(&self) -> (&[Endpoint], bool, &Targets) {
+        (&self.endpoints, self.in_dns, &self.targets)
     }
 }
 

@@ -1,10 +1,11 @@
 //! The endpoints of the catalog.
 
 use super::{AGENT_CHECK, EndpointRecord, Node};
-use regrow_model::observed::{self, EndpointState};
+use regrow_model::observed::{self, EndpointState, Role};
 use regrow_model::registry::{Check, Checks, Health, Id};
 use regrow_model::spec::Share;
 use regrow_model::{Digest, Entry, Name, View};
+use std::borrow::Cow;
 use std::sync::Arc;
 
 /// The ids of the checks that stand for maintenance. Consul's clients know them by these names.
@@ -43,15 +44,19 @@ impl Endpoint {
         view: &View,
         service: &Name,
         endpoint: &Entry<observed::Endpoint>,
+        role: Option<Role>,
         node: Arc<Node>,
         known: &[Endpoint],
     ) -> Endpoint {
         let id = Id::derived(&endpoint.instance);
-        let tags = view.services.get(service).map_or(&[][..], |service| &service.spec.tags);
+        let mut tags = Cow::from(view.services.get(service).map_or(&[][..], |service| &service.spec.tags));
+        if let Some(role) = role {
+            tags.to_mut().push(role.as_str().to_owned());
+        }
         let canary =
             view.assignments.get(&endpoint.instance).map_or(endpoint.canary, |it| Some((it.canary?, it.version)));
         let known = known.binary_search_by_key(&(&node.name, &id), |it| (&it.node.name, &it.id)).map(|at| &known[at]);
-        let record = EndpointRecord::of_instance(service, tags, endpoint, known.ok().map(|it| &it.record));
+        let record = EndpointRecord::of_instance(service, &tags, endpoint, known.ok().map(|it| &it.record));
         Endpoint { node, id, record, origin: Origin::Group, canary }
     }
 

@@ -90,6 +90,7 @@ fn position(chunk: &[Named], name: &str) -> Result<usize, usize> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::features::registry::Targets;
     use regrow_model::Revision;
     use std::collections::BTreeMap;
 
@@ -99,7 +100,10 @@ mod tests {
         for step in 0..1_500 {
             let (name, before) = (format!("s{}", step * 131 % 307), services.clone());
             let index = (step < 1_000 && step % 5 != 0).then_some(Revision(step));
-            services.set(&name, index.map(|index| Service { index, endpoints: Vec::new(), in_dns: true }));
+            services.set(
+                &name,
+                index.map(|index| Service { index, endpoints: Vec::new(), in_dns: true, targets: Targets::InRotation }),
+            );
             let old = expected.insert(name.clone(), index).flatten();
             assert!(services.values().map(|it| &it.index).eq(expected.values().flatten()));
             assert_eq!([&before, &services].map(|all| all.get(&name).map(|it| it.index)), [old, index]);

@@ -1,10 +1,10 @@
 //! What the results of checks make of endpoints.
 
-use super::endpoint;
 use super::target::checkable;
+use super::{endpoint, role};
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::limits::truncated_output;
-use regrow_model::observed::{CheckStatus, Endpoint, EndpointState};
+use regrow_model::observed::{CheckStatus, Endpoint, EndpointState, Role};
 use regrow_model::spec::Check;
 use regrow_model::{CauseId, InstanceId, Name, Recorded, Ref, Time, View};
 use std::collections::BTreeMap;
@@ -71,14 +71,27 @@ impl Health {
         let current = endpoint
             .filter(|endpoint| endpoint.incarnation == result.incarnation)
             .filter(|endpoint| checkable(view, node, result.instance, endpoint).is_some());
-        let checks = view.services.get(result.service).map_or(&[][..], |service| &service.spec.checks);
-        let check = checks.iter().find(|check| !check.is_process() && check.label() == result.check);
+        let Some(service) = view.services.get(result.service).map(|service| &service.spec) else {
+            return Recorded::default();
+        };
+        let checks = &service.checks;
+        let check = service.all_checks().find(|check| !check.is_process() && check.label() == result.check);
         let (Some(current), Some(check)) = (current, check) else { return Recorded::default() };
         let streak = self.count(view, key, result);
         let known = current.checks.get(result.check).map(|status| status.passing);
         let enough = streak.length >= if result.passing { check.rise } else { check.fall }.max(1);
+        if service.primary.as_deref() == Some(check) {
+            // A program that is still starting fails this check too.
+            if !enough || !result.passing && current.role.is_none() && current.state == EndpointState::Starting {
+                return Recorded::default();
+            }
+            let role = if result.passing { Role::Primary } else { Role::Replica };
+            let cause = role::cause(view, result.service, current).unwrap_or(new_cause);
+            return role::observed(result.service, current, role, result.output, cause, now);
+        }
         let turned = enough && known != Some(result.passing);
         let mut next = Endpoint::clone(current);
+        next.role.take_if(|_| service.primary.is_none());
         if turned {
             let status = CheckStatus { passing: result.passing, output: truncated_output(result.output), since: now };
             next.checks.insert(result.check.to_owned(), status);
@@ -96,7 +109,7 @@ impl Health {
         if life.is_some_and(|life| life.is_booting()) && current.state == EndpointState::Starting {
             next.state = EndpointState::Starting;
         }
-        if !turned && !has_new_reason && next.state == current.state {
+        if !turned && !has_new_reason && next.state == current.state && next.role == current.role {
             return Recorded::default();
         }
         let mut recorded = Recorded::default();

@@ -14,6 +14,7 @@ pub(crate) mod checks;
 pub(crate) mod endpoint;
 mod health;
 pub mod removed;
+pub(crate) mod role;
 mod target;
 
 pub use health::{Checked, Health};

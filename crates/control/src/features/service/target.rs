@@ -72,7 +72,7 @@ fn of_instance(view: &View, node: &Name, id: &InstanceId) -> Vec<CheckTarget> {
 
 fn of_endpoint(view: &View, node: &Name, service: &Name, id: &InstanceId, endpoint: &Endpoint) -> Option<CheckTarget> {
     let (assignment, instance) = checkable(view, node, id, endpoint)?;
-    let mut checks = view.services.get(service)?.spec.checks.clone();
+    let mut checks = Vec::from_iter(view.services.get(service)?.spec.all_checks().cloned());
     checks.retain(|check| !check.is_process());
     if checks.is_empty() {
         return None;
@@ -116,8 +116,8 @@ fn start_checks(view: &View, service: &Name) -> Option<StartChecks> {
     if rollout.is_none() && release.settings.kept_names.objects.contains(service.as_str()) {
         return None;
     }
-    let checks = &view.services.get(service)?.spec.checks;
-    let checks_only_port = checks.iter().all(|check| matches!(check.kind(), CheckKind::Tcp));
+    let mut checks = view.services.get(service)?.spec.all_checks();
+    let checks_only_port = checks.all(|check| matches!(check.kind(), CheckKind::Tcp));
     let request = rollout.and_then(|rollout| rollout.requests.get(service)).cloned();
     (release.settings.rules.start_checks && checks_only_port).then_some(StartChecks { request })
 }

@@ -1,6 +1,7 @@
 //! A node without the store: it restarts what crashes, and corrects its own view for DNS and Consul's API.
 
 use super::Reconciler;
+use crate::features::service::role;
 use crate::features::{instance, unasked};
 use crate::reconcile::busy::{Origin, Stage};
 use regrow_model::key::Record;
@@ -65,11 +66,11 @@ impl Reconciler {
     /// Whether the newest news about an instance is bad. The results of checks that wait replace the one that was refused.
     fn is_failing(&self, object: &Ref) -> bool {
         let waiting = self.waiting.get(object).map_or(&[][..], Vec::as_slice);
-        let is_bad = |seen: &Observation| {
-            matches!(
-                seen,
-                Observation::Exited { .. } | Observation::Ending { .. } | Observation::Checked { passing: false, .. }
-            )
+        let is_bad = |seen: &Observation| match seen {
+            Observation::Checked { passing: false, service, instance, check, .. } => {
+                !role::is_failed_by_replica(&self.view, service, instance, check)
+            }
+            other => matches!(other, Observation::Exited { .. } | Observation::Ending { .. }),
         };
         let refused = self.busy.get(object).is_some_and(|busy| match &busy.stage {
             Stage::Recording { origin, .. } | Stage::Waiting { origin, .. } => match origin {

@@ -32,7 +32,7 @@ pub(super) fn replace(original: &Spec, spec: &mut Spec, given: &[Domain]) -> Res
         spec.routes.insert(name, route);
     }
     let headers =
-        spec.services.values_mut().flat_map(|service| &mut service.checks).flat_map(|check| &mut check.headers);
+        spec.services.values_mut().flat_map(|service| service.all_checks_mut()).flat_map(|check| &mut check.headers);
     for (_, host) in headers.filter(|(name, _)| name.eq_ignore_ascii_case("host")) {
         if let Some(new) = hosts.get(host).filter(|new| !new.is_wildcard()) {
             *host = new.to_string();

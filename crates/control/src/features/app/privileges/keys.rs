@@ -21,7 +21,7 @@ pub(super) fn privileged(
     scan.need_if(!boundary.may_define(object), OtherApps, "its name, which is not the app's own");
     match definition {
         Definition::Group { spec, .. } => scan.group(spec),
-        Definition::Service(service) => service.checks.iter().for_each(|check| scan.check(check)),
+        Definition::Service(service) => service.all_checks().for_each(|check| scan.check(check)),
         Definition::Route(route) => scan.route(route),
         Definition::Job { spec, .. } => scan.job(spec),
         Definition::Schedule(schedule) => scan.reference(Kind::Job, Some(&schedule.job), "`job`"),
@@ -48,7 +48,7 @@ impl KeyScan<'_> {
         self.need_if(!is_auto_assigned(group.node_ports()), Privilege::Ports, "a chosen port of the node");
         self.need_if(!group.after.iter().all(|first| boundary.may_call(first)), Calls, "`after`");
         self.reference(Kind::Service, group.service.as_ref(), "`service`");
-        for hook in group.hooks.on_boot.iter().chain(&group.hooks.before_stop) {
+        for hook in group.hooks.all() {
             self.reference(Kind::Job, Some(&hook.job), "`hooks`");
         }
         self.calls(group.link_variables());
@@ -90,6 +90,7 @@ impl KeyScan<'_> {
 
     fn check(&mut self, check: &Check) {
         self.need_if(check.user.is_some(), Root, "the `user` of a check");
+        self.need_if(check.port.is_some(), Requests, "the `port` of a check");
         match check.kind() {
             CheckKind::Http(target) => self.need_if(!target.starts_with('/'), Requests, "a check of a whole URL"),
             CheckKind::Protocol(protocol) => self.secrets(protocol.secret()),

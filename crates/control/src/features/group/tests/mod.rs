@@ -6,6 +6,7 @@ mod heal;
 mod once;
 mod place;
 mod property;
+mod roles;
 mod room;
 mod route;
 mod sick;

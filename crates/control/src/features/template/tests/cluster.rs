@@ -82,6 +82,7 @@ impl Cluster {
         };
         let version = Digest::of([]);
         let assignment = Assignment {
+            successor: None,
             first_incarnation: None,
             canary: None,
             node: name("n1"),
@@ -129,6 +130,7 @@ impl Cluster {
         for endpoint in endpoints {
             let (instance, port) = endpoint.split_once(':').unwrap();
             let endpoint = Endpoint {
+                role: None,
                 canary: None,
                 node: name("n1"),
                 instance: id(instance),

@@ -12,7 +12,8 @@ use serde_json::json;
 fn cluster() -> Cluster {
     let mut cluster = Cluster::new();
     cluster.endpoints(&["web-10:21010", "web-2:21002"]);
-    let spec = spec::Service { dns: None, checks: Vec::new(), tags: vec!["blue".to_owned(), "v2".to_owned()] };
+    let spec =
+        spec::Service { primary: None, dns: None, checks: Vec::new(), tags: vec!["blue".to_owned(), "v2".to_owned()] };
     let cause = cluster.cause();
     cluster.put(Record::DesiredService(name("web"), desired::Service { spec, cause: cause.clone() }));
     cluster.put(Record::DesiredService(name("my-db"), desired::Service { spec: spec::Service::default(), cause }));
