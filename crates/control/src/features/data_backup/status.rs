@@ -5,6 +5,7 @@ use super::{catalog, cluster, restore};
 use crate::features::{data, span};
 use regrow_model::app::App;
 use regrow_model::backup::{BackupCatalog, BackupPlace, BackupStep, DataBackup, Integrity, ListedBackup, Restore};
+use regrow_model::primary::Primary;
 use regrow_model::{InstanceId, Name, Revision, Time, View};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -178,6 +179,11 @@ pub(crate) fn restore_hint(view: &View, id: &InstanceId) -> Option<String> {
 }
 
 pub(super) fn hint_for(view: &View, slot: &DataSlot) -> Option<String> {
+    let has_primary = Primary::of_group(view, &slot.id.group).is_some_and(|primary| primary.is_confirmed());
+    if has_primary && slot::is_gone(view, &slot.node) {
+        // The primary has newer data than any backup.
+        return None;
+    }
     let (_, backup) = restore::newest_usable(view, slot)?;
     let selection = match slot.app.as_ref().and_then(|app| App::of(view, app)) {
         Some(app) => format!("--app {}", app.shown_name()),

@@ -2,7 +2,8 @@
 
 use super::error::BackupError;
 use super::slot::{is_gone, is_running};
-use crate::features::group::is_paused;
+use crate::features::Roster;
+use crate::features::group::{is_paused, switchover};
 use regrow_model::app::App;
 use regrow_model::backup::BackupStop;
 use regrow_model::desired::{Assignment, Goal};
@@ -49,7 +50,8 @@ pub(super) fn for_backup(
     cause: &CauseId,
     now: Time,
 ) -> Result<Recorded, BackupError> {
-    let changes = instances.iter().filter_map(|id| instance(view, id, cause, now)).collect();
+    let changes =
+        instances.iter().filter_map(|id| instance(view, id, |other| !instances.contains(other), cause, now)).collect();
     let mut recorded = Recorded { changes, events: Vec::new() };
     if view.backup_stops.contains_key(slot) {
         return Ok(recorded);
@@ -67,10 +69,23 @@ pub(super) fn resume(view: &View, slot: &InstanceId) -> Recorded {
     Recorded { changes: deleted.into_iter().collect(), events: Vec::new() }
 }
 
-/// The spec or a user has asked for it, so `min_healthy` does not hold it back.
-pub(super) fn instance(view: &View, id: &InstanceId, cause: &CauseId, now: Time) -> Option<Change> {
-    let goal = if view.is_healthy(id) { Goal::Drain } else { Goal::Stop };
-    let next = Assignment { goal, cause: cause.clone(), at: now, ..to_stop(view, id)?.clone() };
+/// The spec or a user has asked for it, so `min_healthy` does not hold it back. `stays`: whether another instance keeps running.
+pub(super) fn instance(
+    view: &View,
+    id: &InstanceId,
+    stays: impl Fn(&InstanceId) -> bool,
+    cause: &CauseId,
+    now: Time,
+) -> Option<Change> {
+    let running = to_stop(view, id)?;
+    let roster = Roster::of_group(view, &id.group);
+    let members = roster.members(&id.group);
+    let leaving = match members.iter().find(|member| member.id == id && member.is_primary()) {
+        Some(primary) => switchover::stop_primary(view, primary, members, stays),
+        None if view.is_healthy(id) => Assignment { goal: Goal::Drain, ..running.clone() },
+        None => Assignment { goal: Goal::Stop, ..running.clone() },
+    };
+    let next = Assignment { cause: cause.clone(), at: now, ..leaving };
     Some(Change::Put(Record::Assignment(id.clone(), Box::new(next))))
 }
 

@@ -545,3 +545,23 @@ fn lost_data_is_restored_by_itself_only_with_the_key_and_after_its_delay() {
         assert_eq!(restore::due_restore(&world.view, world.now.after(HOUR)), None);
     }
 }
+
+#[test]
+fn a_restore_of_replicated_data_warns_and_is_not_advised_beside_a_primary() {
+    let groups = "db: {command: [v1], size: 2, data: [tables], check: /up, primary: /primary}";
+    let mut world = running(2, "backups: {}", groups);
+    world.primaries.insert(id("db-0"));
+    world.pass(MINUTE);
+    hours(&mut world, 1, 10);
+    let one = RestoreRequest { backup: BackupChoice::Id(backups(&world)[0].backup.id.clone()), ..of_group("db") };
+    for (request, expected) in [(one, "replication can undo"), (of_group("db"), "that becomes its primary")] {
+        let warnings = restore::plan(&world.view, &request).expect("a plan").warnings;
+        assert!(warnings.concat().contains(expected), "{warnings:?}");
+    }
+
+    world.lose(home(&world, "db-1").as_str());
+    assert_eq!(super::restore_hint(&world.view, &id("db-1")), None);
+    world.primaries.clear();
+    world.pass(MINUTE);
+    assert!(super::restore_hint(&world.view, &id("db-1")).is_some());
+}

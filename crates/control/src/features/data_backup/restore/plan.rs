@@ -8,6 +8,7 @@ use super::{pins, target};
 use crate::features::data::listing::DataUse;
 use crate::features::{data, release_files};
 use regrow_model::backup::{BackupContent, DataBackup, Integrity, RestorePart, short_id};
+use regrow_model::primary::Primary;
 use regrow_model::{Digest, InstanceId, Kind, Name, Ref, View};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -95,7 +96,27 @@ pub fn plan(view: &View, request: &RestoreRequest) -> Result<RestorePlan, Backup
     }
     drop_nested(&mut plan.parts);
     plan.warnings.extend(data_left_behind(view, &plan));
+    plan.warnings.extend(replicated_data(view, &plan));
     Ok(plan)
+}
+
+/// A warning for each group with a primary, in which one copy of the data replaces the others.
+fn replicated_data(view: &View, plan: &RestorePlan) -> Vec<String> {
+    let groups = BTreeSet::from_iter(plan.instances.keys().map(|id| &id.group));
+    let warning = |group: &Name| {
+        Primary::of_group(view, group)?;
+        let members = Vec::from_iter(view.assignments_of(group).map(|(id, _)| id));
+        match members.iter().find(|id| !plan.instances.contains_key(id)) {
+            Some(other) => Some(format!(
+                "{other} is not restored, so replication can undo this restore; `--at TIME` takes a backup of each instance"
+            )),
+            None if members.len() > 1 => {
+                Some(format!("group {group} keeps the backup of the instance that becomes its primary"))
+            }
+            None => None,
+        }
+    };
+    groups.into_iter().filter_map(warning).collect()
 }
 
 /// A folder is replaced with all that is inside, also with the files that were unpacked there for another slot.

@@ -9,7 +9,7 @@ use regrow_model::backup::{Restore, RestorePart, RestorePhase, short_id};
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
 use regrow_model::limits::truncated_output;
-use regrow_model::{CauseId, Name, Recorded, Ref, Time, View};
+use regrow_model::{CauseId, InstanceId, Name, Recorded, Ref, Time, View};
 
 /// The next work of a restore.
 #[derive(Clone, Debug, PartialEq)]
@@ -119,7 +119,10 @@ pub(in super::super) fn advance(
         }
         (RestorePhase::Fetching | RestorePhase::Stopping, RestoreProgress::Fetched) => {
             restore.phase = RestorePhase::Stopping;
-            recorded.changes.extend(known.instances.keys().filter_map(|id| stop::instance(view, id, cause, now)));
+            let stays = |id: &InstanceId| !known.instances.contains_key(id);
+            recorded
+                .changes
+                .extend(known.instances.keys().filter_map(|id| stop::instance(view, id, stays, cause, now)));
         }
         // If the guard of one of these two fails, the next work finds out what has changed meanwhile.
         (RestorePhase::Stopping, RestoreProgress::Stopped)
