@@ -2,6 +2,7 @@
 
 use super::signal::Signal;
 use regrow_control::features::{registry, span};
+use regrow_model::primary::Primary;
 use regrow_model::spec::Topic;
 use regrow_model::{Kind, Name, Ref, Time, View};
 use serde::{Deserialize, Serialize};
@@ -22,8 +23,7 @@ impl Outages {
         for (object, patience) in down(view).filter(|_| view.halt.is_none()) {
             let since = before.get(&object).copied().unwrap_or(now);
             if now.since(since) >= patience {
-                let what = if object.kind == Kind::Group { "instance" } else { "endpoint" };
-                let text = format!("{object} has had no healthy {what} for {}", span(now.since(since)));
+                let text = describe(view, &object, now.since(since));
                 signals.push(Signal::new(Topic::Failed, object.clone(), text, now));
             }
             self.0.insert(object, since);
@@ -34,10 +34,7 @@ impl Outages {
 
 /// The groups and services that are down, each with the time after which that is reported.
 fn down(view: &View) -> impl Iterator<Item = (Ref, Duration)> {
-    let groups = view
-        .groups
-        .iter()
-        .filter(|(name, group)| group.spec.size > 0 && !view.assignments_of(name).any(|(id, _)| view.is_healthy(id)));
+    let groups = view.groups.iter().filter(|(name, group)| group.spec.size > 0 && is_group_down(view, name));
     let groups = groups.map(|(name, group)| {
         let has_run = view.group_status.get(name).is_some_and(|status| status.good.is_some());
         let start = group.spec.update.health_within.0;
@@ -46,6 +43,21 @@ fn down(view: &View) -> impl Iterator<Item = (Ref, Duration)> {
     let services = view.registrations.services().filter_map(|service| Name::new(service).ok());
     let services = services.filter(|service| is_service_down(view, service));
     groups.chain(services.map(|service| (Ref::new(Kind::Service, &service), PATIENCE_MAX)))
+}
+
+fn is_group_down(view: &View, group: &Name) -> bool {
+    !view.assignments_of(group).any(|(id, _)| view.is_healthy(id)) || Primary::problem_of_group(view, group).is_some()
+}
+
+fn describe(view: &View, object: &Ref, length: Duration) -> String {
+    let length = span(length);
+    match object.kind {
+        Kind::Group if let Some(problem) = Primary::problem_of_group(view, &object.name) => {
+            format!("{object}, for {length}: {problem}")
+        }
+        Kind::Group => format!("{object} has had no healthy instance for {length}"),
+        _ => format!("{object} has had no healthy endpoint for {length}"),
+    }
 }
 
 /// Whether a service has registered endpoints, and none in rotation.

@@ -147,6 +147,17 @@ fn an_outage_without_a_failure_is_reported_until_it_ends() {
 }
 
 #[test]
+fn healthy_instances_without_a_primary_are_an_outage() {
+    let mut scene = Scene::new(slack("#ops"));
+    scene.world.service("web", json!({"checks": [{"http": "/"}], "primary": {"http": "/primary"}}));
+    scene.pass(300);
+    assert_eq!(scene.open(), [Topic::Failed]);
+    scene.world.primaries.insert("web-1".parse().expect("an instance"));
+    scene.pass(200);
+    assert_eq!(scene.open(), []);
+}
+
+#[test]
 fn a_crash_loop_is_one_message_with_few_replies() {
     let mut scene = Scene::new(slack("#ops"));
     scene.world.crashing.insert("v1".into());
