@@ -65,6 +65,7 @@ pub(super) fn over_nodes(status: &Status) -> Markup {
 pub(super) fn summary(group: &GroupStatus) -> Markup {
     html! {
         small { (group.healthy) " of " (group.size) " healthy" }
+        @if let Some(problem) = &group.primary_problem { small.why { (sentence(problem)) } }
         @if let Some(image) = &group.image { small { (image) } }
         @if is_rolling(group) {
             @let done = group.instances.iter().filter(|it| it.healthy && it.version == group.version).count();
@@ -87,7 +88,7 @@ pub(super) fn instances<'a>(all: impl Iterator<Item = &'a InstanceStatus>) -> Ma
             @for instance in all.iter().take(ROWS_MAX) {
                 tr {
                     th { (link("instance", &instance.id)) }
-                    td { (badge(tone(instance), &instance.state)) @if let Some(why) = &instance.reason { small.why { (sentence(why)) } } }
+                    td { (badge(tone(instance), &instance.state)) @if let Some(role) = instance.role { " " (role.as_str()) } @if let Some(why) = &instance.reason { small.why { (sentence(why)) } } }
                     td { (link("node", &instance.node)) }
                     td { (instance.port) }
                     td { @if let Some(since) = instance.since { (age(since)) } }
