@@ -5,5 +5,6 @@ mod edits;
 mod fleet;
 mod planted;
 mod restores;
+mod roles;
 mod seeds;
 mod spot;

@@ -37,7 +37,7 @@ fn one_seed() {
 }
 
 /// Changes each record before it is written.
-struct Rewriting(fn(&mut Record));
+pub(crate) struct Rewriting(pub(crate) fn(&mut Record));
 
 impl Seam for Rewriting {
     fn commit(&mut self, _: &View, mut transaction: Transaction) -> Transaction {

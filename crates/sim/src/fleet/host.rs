@@ -251,6 +251,7 @@ impl Fleet<'_> {
             Output::Commit { ticket, transaction } => {
                 self.judge_decision(host, &transaction);
                 let transaction = self.seam.commit(self.store.truth(), transaction);
+                self.judge_switchovers(host, &transaction);
                 let delay = self.rng.millis(0, 8);
                 self.timeline.plan(delay, Step::Commit { host, life, ticket, transaction });
             }
@@ -463,6 +464,8 @@ impl Fleet<'_> {
             let slot = self.hosts[host].slots.get(&target.instance);
             let passing = slot.is_some_and(|slot| slot.alive && slot.incarnation == target.incarnation);
             for check in &target.checks {
+                let passing =
+                    passing && self.replication.as_ref().is_none_or(|program| program.passes(check, host, &target));
                 let (service, instance, incarnation) =
                     (target.service.clone(), target.instance.clone(), target.incarnation);
                 let (check, output) = (check.label(), if passing { "200" } else { "refused" }.to_owned());

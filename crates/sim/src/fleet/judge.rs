@@ -30,6 +30,10 @@ pub enum Rule {
     CurrentData,
     /// No process uses data while a move copies its last changes, or while it is replaced.
     StoppedForRestore,
+    /// A healthy primary with a healthy replica is stopped only after the result of a switchover, or after its time.
+    Switchover,
+    /// An instance is rebuilt only while its node is gone and another is the primary, and on a node without the group's data.
+    Rebuild,
     /// No spec drops data that is in use, unless the operator confirms it.
     NoSilentOrphans,
     /// The process of a `per_node` group is never stopped, however long its node was cut off, unless the network changes.
@@ -111,6 +115,7 @@ impl Fleet<'_> {
             }
             match change {
                 Change::Put(Record::DesiredTunnel(node, next)) => self.judge_tunnel(node, next),
+                Change::Put(Record::Data(id, next)) if self.replication.is_some() => self.judge_rebuild(id, &next.node),
                 Change::Delete(Key::Listing(key)) => {
                     let was_there = self.listed.remove(key);
                     if !was_there {

@@ -6,6 +6,7 @@
 //! unless their node is sick. Nodes have different amounts of memory. With odd seeds, each runs a proxy. With every fifth,
 //! the private network is turned on and off. In the runs of [`run_edits`], an operator edits the spec of a database meanwhile.
 //! Those of [`run_restores`] add backups, restores and moves of its data.
+//! Those of [`run_roles`] have a database that elects a primary.
 //! Those of [`run_apps`] have workers, and users who deploy two apps.
 //!
 //! What must hold is in [`Rule`]; a run is its seed.
@@ -19,6 +20,7 @@ mod ledger;
 mod network;
 mod proxy;
 mod restores;
+mod roles;
 mod sickness;
 mod trouble;
 mod tunnel;
@@ -72,6 +74,8 @@ pub enum Scenario {
     Edits,
     /// The same, and its data is backed up, restored and moved.
     Restores,
+    /// One database with a primary, switchovers and rebuilds.
+    Roles,
     /// Two apps with the same names, whose code and variables change, on control nodes and workers.
     Apps,
 }
@@ -101,6 +105,7 @@ impl fmt::Display for Broken {
             Scenario::FixedSpec => "fleet",
             Scenario::Edits => "edits",
             Scenario::Restores => "restores",
+            Scenario::Roles => "roles",
             Scenario::Apps => "apps",
         };
         write!(f, "replay: SEED={} make t T={tests}::one_seed", self.seed)
@@ -142,6 +147,10 @@ pub struct Tally {
     pub restores_elsewhere: u32,
     /// Restores and moves that failed.
     pub failed_restores: u32,
+    /// Switchovers that have promoted a replica.
+    pub switchovers: u32,
+    /// Lost instances that got another node.
+    pub rebuilds: u32,
     /// Specs that needed a confirmation.
     pub refused_edits: u32,
     /// Starts that did not find their data.
@@ -173,6 +182,7 @@ enum Step {
     Begin,
     Edit,
     LeadRestores,
+    Replicate,
     ChangeApp,
     LoseLeader { phase: usize },
     Exit { host: usize, instance: InstanceId, incarnation: u64, code: i32 },
@@ -197,6 +207,7 @@ pub(crate) struct Fleet<'s> {
     data: BTreeMap<InstanceId, usize>,
     editor: Option<edits::SpecEditor>,
     restores: Option<restores::Restores>,
+    replication: Option<roles::Replication>,
     apps: Option<apps::Apps>,
     troubled: bool,
     switches_network: bool,
@@ -219,6 +230,11 @@ pub fn run_edits<S: Seam>(seed: u64, seam: impl Fn() -> S) -> Result<Tally, Box<
 /// The same for [`Scenario::Restores`].
 pub fn run_restores<S: Seam>(seed: u64, seam: impl Fn() -> S) -> Result<Tally, Box<Broken>> {
     run_scenario(Scenario::Restores, seed, seam)
+}
+
+/// The same for [`Scenario::Roles`].
+pub fn run_roles<S: Seam>(seed: u64, seam: impl Fn() -> S) -> Result<Tally, Box<Broken>> {
+    run_scenario(Scenario::Roles, seed, seam)
 }
 
 /// The same for [`Scenario::Apps`].
@@ -258,6 +274,7 @@ fn attempt(scenario: Scenario, seed: u64, seam: &mut dyn Seam, traced: bool) -> 
             fleet.lead_restores();
             fleet.through_edits(trouble)
         }
+        Scenario::Roles => fleet.through_failovers(trouble),
         Scenario::Apps => fleet.through_releases(trouble / 2),
     };
     match result {
@@ -272,6 +289,7 @@ impl<'s> Fleet<'s> {
             Scenario::FixedSpec | Scenario::Edits | Scenario::Restores => {
                 usize::try_from(rng.between(2, 6)).unwrap_or(3)
             }
+            Scenario::Roles => roles::NODES,
             Scenario::Apps => apps::CONTROL_NODES + apps::WORKERS,
         };
         let size = u32::try_from(rng.between(1, 8)).unwrap_or(3);
@@ -292,6 +310,7 @@ impl<'s> Fleet<'s> {
             data: BTreeMap::new(),
             editor: None,
             restores: None,
+            replication: None,
             apps: None,
             troubled: true,
             switches_network: false,
@@ -384,6 +403,7 @@ impl<'s> Fleet<'s> {
             Step::Begin => self.begin_trouble(),
             Step::Edit => self.edit(),
             Step::LeadRestores => self.lead_restores(),
+            Step::Replicate => self.replicate(),
             Step::ChangeApp => self.change_app(),
             Step::LoseLeader { phase } => self.lose_leader(phase),
             Step::Exit { host, instance, incarnation, code } => {
