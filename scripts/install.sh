@@ -70,6 +70,7 @@ for_long_scenarios() {
     for_builds
     extras+=("build-npm npm_cache express@5 vite@6 next@15")
     extras+=("restic-channel conda_mirror restic=0.18" "seaweedfs conda seaweedfs")
+    extras+=("patroni pypi tests/python/patroni.txt")
     packages+=(ruby-sinatra ruby-webrick)
     packages+=(bazel-bootstrap fuse3 gocryptfs icinga2-bin icinga2-ido-mysql)
 }

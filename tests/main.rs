@@ -31,6 +31,7 @@ mod page;
 mod redis;
 mod registry;
 mod released;
+mod roles;
 mod routes;
 mod secrets;
 mod spec;
