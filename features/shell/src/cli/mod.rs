@@ -79,7 +79,8 @@ impl Shell {
         let groups: Vec<&Name> =
             app.objects.iter().filter(|object| object.kind == Kind::Group).map(|object| &object.name).collect();
         if self.needs_app() {
-            let only = groups.first().copied().filter(|_| groups.len() == 1);
+            let own = Vec::from_iter(groups.iter().copied().filter(|group| !app.is_managed(group)));
+            let only = own.first().copied().filter(|_| own.len() == 1);
             self.group = app.find(Kind::Group, "web").or(only).cloned();
         }
         for group in self.group.iter_mut().chain(self.instance.as_mut().map(|id| &mut id.group)) {
@@ -107,7 +108,7 @@ impl Shell {
         };
         let terminal = terminal::size().filter(|_| !self.no_tty && !self.mask);
         let mut environment = BTreeMap::new();
-        environment.extend(terminal.and_then(|_| Some(("TERM".to_owned(), std::env::var("TERM").ok()?))));
+        environment.extend(terminal.and_then(|_| terminal_variable()));
         for word in &self.env {
             let own = || std::env::var(word).map_err(|_| Failure::usage(format!("--env {word}: it is not set here")));
             match word.split_once('=') {
@@ -119,6 +120,18 @@ impl Shell {
         let request = Request { command: self.command, slot, directory: self.workdir, environment };
         Ok((group, Start { request, terminal, mask: self.mask, node: None }))
     }
+}
+
+/// Runs a command of another feature with this program's standard streams, and returns its exit code.
+/// `is_interactive`: it gets a terminal if there is one.
+pub async fn run_in(target: &Target, group: &Name, mut request: Request, is_interactive: bool) -> Result<u8, Failure> {
+    let terminal = terminal::size().filter(|_| is_interactive);
+    request.environment.extend(terminal.and_then(|_| terminal_variable()));
+    attach(target, group, Start { request, terminal, mask: false, node: None }).await
+}
+
+fn terminal_variable() -> Option<(String, String)> {
+    Some(("TERM".to_owned(), std::env::var("TERM").ok()?))
 }
 
 async fn attach(target: &Target, group: &Name, start: Start) -> Result<u8, Failure> {
