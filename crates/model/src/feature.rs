@@ -94,10 +94,12 @@ pub enum Feature {
     DataBackups,
     /// `primary` of a service, `port` of a check, and `hooks.switchover` and `rebuild_lost_after` of a group.
     Roles,
+    /// `databases` of an app.
+    Databases,
 }
 
 impl Feature {
-    const ALL: [Feature; 42] = [
+    const ALL: [Feature; 43] = [
         Feature::CheckHeaders,
         Feature::CheckUser,
         Feature::NodeGoal,
@@ -140,6 +142,7 @@ impl Feature {
         Feature::ServerBuilds,
         Feature::DataBackups,
         Feature::Roles,
+        Feature::Databases,
     ];
 
     /// Its name in records and messages.
@@ -175,6 +178,7 @@ impl Feature {
             Feature::ServerBuilds => "runtimes, registries",
             Feature::DataBackups => "backups",
             Feature::Roles => "primary, check.port, switchover, rebuild_lost_after",
+            Feature::Databases => "databases",
             Feature::Decrypt => "deploy.decrypt",
             Feature::BudgetScope => "governor.budget.scope",
             Feature::CommitArchive => "commit archive",
@@ -232,6 +236,7 @@ impl Feature {
             | Feature::ServerBuilds
             | Feature::DataBackups
             | Feature::Roles
+            | Feature::Databases
             | Feature::LogOptions
             | Feature::ContainerSettings
             | Feature::StoreReplace => node.features.contains(self.as_str()),
@@ -272,6 +277,7 @@ impl Feature {
             Record::RecoveryKey(_) | Record::DataBackup(..) | Record::BackupStop(..) | Record::Restore(..) => {
                 [Feature::DataBackups].into()
             }
+            Record::Database(..) => [Feature::Databases].into(),
             Record::DefaultNetwork(_) => [Feature::Sandbox].into(),
             Record::Edition(_) => [Feature::AppSettings].into(),
             Record::DesiredNode(..) => [Feature::NodeGoal].into(),
@@ -348,6 +354,7 @@ impl Feature {
             group.restore_lost_after.map(|_| Feature::DataBackups),
             group.rebuild_lost_after.map(|_| Feature::Roles),
             group.hooks.switchover.as_ref().map(|_| Feature::Roles),
+            group.is_managed().then_some(Feature::Databases),
             group.once.then_some(Feature::Once),
             group.update.canary.map(|_| Feature::Canary),
             group.inline_secrets().next().map(|_| Feature::InlineSecrets),

@@ -19,6 +19,7 @@ pub mod condition;
 pub mod container;
 pub mod cron;
 pub mod data;
+pub mod database;
 pub mod definition;
 pub mod desired;
 pub mod digest;

@@ -18,19 +18,26 @@ pub const BRIDGE_PREFIX: &str = "rgb";
 
 /// A release that the nodes have built is also at this path, as it was during its build.
 pub const APP_FOLDER: &str = "/app";
+/// Regrow's own binary in the sandbox of a database.
+pub const MANAGER_PROGRAM: &str = "/regrow";
+/// The folder there with the addresses of the store and its certificate authority.
+pub const STORE_ACCESS_FOLDER: &str = "/store";
 /// The user who installs runtimes. Apps share them, so it is the user of no app.
 pub const INSTALLER_USER_ID: u32 = USER_IDS.start - 1;
 
 /// The key `sandbox` of a group or a job, as a release has resolved it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AppSandbox {
-    /// The name of the app's records, which a rename keeps.
+    /// The name of the app's records, which a rename keeps. If it `is_managed`, the name of the database.
     pub name: Name,
     /// The app's folder on each node.
     pub folder: String,
     /// When memory runs out, other instances are killed first.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_database: bool,
+    /// It is for an entry of `databases`, and also has [`MANAGER_PROGRAM`] and [`STORE_ACCESS_FOLDER`].
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_managed: bool,
     /// The app's `firewall`. A change restarts no database: its node reads this from its group.
     #[serde(default, skip_serializing_if = "Firewall::is_default")]
     pub firewall: Firewall,
@@ -78,6 +85,11 @@ impl AppSandbox {
     /// The Docker network of the app's containers that name none. No app can derive a name with a dot.
     pub fn default_network(&self) -> String {
         format!("regrow.app.{}", self.name)
+    }
+
+    /// The folder of the node that a database sees at [`STORE_ACCESS_FOLDER`].
+    pub fn store_access_folder(&self) -> String {
+        format!("{}/databases/.store", self.folder)
     }
 }
 

@@ -31,6 +31,7 @@ pub(crate) enum Command {
         #[command(flatten)]
         backup: regrow_backup::cli::Backup,
     },
+    Db(regrow_database::cli::Db),
     Cluster(regrow_cluster::cli::Cluster),
     Pool(regrow_ec2::cli::Pool),
     Ec2(regrow_ec2::cli::Ec2Command),
@@ -104,6 +105,7 @@ impl Command {
                 };
                 backup.run(target, chosen).await
             }
+            Command::Db(command) => command.run(target).await,
             Command::Pool(command) => command.run(target).await,
             Command::Ec2(command) => command.run(target).await,
             Command::Route(command) => command.run(target).await,
@@ -174,7 +176,7 @@ pub(crate) async fn start(setup: &mut Setup) -> Result<Vec<Feature>, Failure> {
             regrow_page::start(agent, logins, archive, proxy),
         ]);
     }
-    let apps = regrow_app::context::Context::new(agent);
+    let apps = regrow_app::context::Context::new(agent, Box::new(regrow_database::Provider));
     let repositories = regrow_git::Repositories::new(apps.clone());
     features.extend([
         regrow_consul::start(setup).await,
@@ -183,6 +185,7 @@ pub(crate) async fn start(setup: &mut Setup) -> Result<Vec<Feature>, Failure> {
         regrow_app::start(apps, repositories),
         regrow_shell::start(agent),
         regrow_backup::start(agent),
+        regrow_database::start(setup),
     ]);
     Ok(features)
 }

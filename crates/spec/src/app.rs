@@ -41,7 +41,7 @@ pub(super) fn expand(root: &mut Node, wrong: &mut Wrongs) {
     if let Some(app) = app.clone().filter(|_| root.member("cluster").is_none()) {
         members(root).into_iter().for_each(|sections| sections.push(member("cluster", app.clone())));
     }
-    for key in ["release", "build", "builder", "packages", "external", "sandbox", "firewall"]
+    for key in ["release", "build", "builder", "packages", "external", "sandbox", "firewall", "databases"]
         .into_iter()
         .filter_map(|key| root.member(key))
         .filter(|_| app.is_none())

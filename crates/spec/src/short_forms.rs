@@ -1,4 +1,4 @@
-//! Writes out `check`, `primary` and `domain` of a group, and `host` of a check, so that no record has them.
+//! Writes out `check`, `primary` and `domain` of a group, `host` of a check, and a database's engine, so that no record has them.
 //!
 //! It works on the tree, in which values keep their places: an error in what they stand for points at the user's own line.
 
@@ -12,6 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Moves `check`, `primary` and `domain` of each group to a service and a route.
 pub(super) fn expand(root: &mut Node, wrong: &mut Wrongs) {
+    expand_databases(root);
     let (mut services, mut routes) = (Section::take(root, "services"), Section::take(root, "routes"));
     let groups = members(root).into_iter().flatten().find(|section| section.key == "groups");
     for group in groups.and_then(|it| members(&mut it.node)).into_iter().flatten() {
@@ -22,6 +23,16 @@ pub(super) fn expand(root: &mut Node, wrong: &mut Wrongs) {
     members(root).into_iter().for_each(|sections| {
         sections.extend([&mut services, &mut routes].into_iter().filter_map(|it| it.member.take()))
     });
+}
+
+/// A single value is the engine.
+fn expand_databases(root: &mut Node) {
+    let section = members(root).into_iter().flatten().find(|section| section.key == "databases");
+    for database in section.and_then(|section| members(&mut section.node)).into_iter().flatten() {
+        if matches!(database.node.value, Value::Scalar(..)) {
+            database.node = map(member("engine", database.node.clone()));
+        }
+    }
 }
 
 fn expand_group(group: &mut Member, services: &mut Section, routes: &mut Section, wrong: &mut Wrongs) {

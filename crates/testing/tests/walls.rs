@@ -17,9 +17,10 @@ const CORE: [&[&str]; 8] = [
 ];
 
 /// The features that a feature may depend on. A new edge is a design decision.
-const FEATURE_EDGES: [(&str, &[&str]); 8] = [
+const FEATURE_EDGES: [(&str, &[&str]); 9] = [
     ("app", &["compose", "logs"]),
     ("cluster", &["backup"]),
+    ("database", &["app", "backup", "redis", "shell"]),
     ("ec2", &["cluster", "jobs"]),
     ("git", &["app"]),
     ("jobs", &["hosts", "logs"]),

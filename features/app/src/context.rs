@@ -8,10 +8,13 @@ use crate::client::layers::LayerStore;
 use crate::decide::SpecCache;
 use crate::tasks::server_build::queue::BuildQueue;
 use crate::tasks::server_build::workspace::BuildFolder;
+use futures_util::future::BoxFuture;
 use regrow_agent::Agent;
 use regrow_api::AgentError;
 use regrow_control::features::app::Request;
 use regrow_control::reconcile::{Command, Reconciler};
+use regrow_model::app::App;
+use regrow_model::database::AppDatabase;
 use regrow_model::{Name, View, desired, spec};
 use regrow_text::Secret;
 use std::path::PathBuf;
@@ -36,7 +39,22 @@ pub struct Context {
     pub(super) builds: BuildQueue,
     /// The folder with the [`BuildFolder`] of each app.
     pub(super) build_folders: PathBuf,
+    pub(super) databases: Box<dyn DatabaseProvider>,
 }
+
+/// The part of databases that another feature provides.
+pub trait DatabaseProvider: Send + Sync {
+    /// Gives a database of an app's next release its record, its secrets, its ports and its programs.
+    fn prepare<'a>(
+        &'a self,
+        context: &'a Context,
+        app: App<'a>,
+        database: &'a mut AppDatabase,
+    ) -> BoxFuture<'a, Result<(), PrepareError>>;
+}
+
+/// Why a database is not ready for its release.
+pub type PrepareError = Box<dyn std::error::Error + Send + Sync>;
 
 /// A secret of an app's settings cannot be read. The message names its key.
 #[derive(Debug, thiserror::Error)]
@@ -64,7 +82,7 @@ pub struct Task {
 
 impl Context {
     /// The context of an agent.
-    pub fn new(agent: &Agent) -> Arc<Context> {
+    pub fn new(agent: &Agent, databases: Box<dyn DatabaseProvider>) -> Arc<Context> {
         let data = std::path::absolute(&agent.data).unwrap_or_else(|_| agent.data.clone());
         Arc::new(Context {
             agent: agent.clone(),
@@ -75,6 +93,7 @@ impl Context {
             layers: LayerStore(data.join("layers")),
             builds: BuildQueue::default(),
             build_folders: data.join("app-builds"),
+            databases,
         })
     }
 

@@ -275,6 +275,7 @@ fn group(view: &View, name: &Name, now: Time) -> Option<State> {
         let canary = member.assignment.canary.map(|share| format!("; a canary with up to {share} of the requests"));
         format!("{}: {}{}", member.id, standing(member, now), canary.unwrap_or_default())
     }));
+    lines.extend(crate::features::database::explained(view, name, now));
     lines.extend(data_backup::explained(view, name, now));
     let troubled = members.iter().find(|member| !member.is_healthy()).and_then(|member| member.instance);
     let cause = troubled.map(|seen| &seen.cause).or(wanted.map(|wanted| &wanted.cause));

@@ -10,6 +10,7 @@ pub mod canary;
 pub mod condition;
 pub mod data;
 pub mod data_backup;
+pub mod database;
 pub mod group;
 pub mod image;
 pub mod instance;

@@ -7,6 +7,7 @@
 
 mod cloud;
 mod data_backups;
+mod databases;
 mod healthy;
 mod page;
 mod tally;
@@ -67,6 +68,7 @@ pub fn write(page: &mut Page, known: Known<'_>) {
         services(page, known.view);
         store_members(page, known.view);
         data_backups::write(page, known.view);
+        databases::write(page, known.view);
         cloud::write(page, known.view, known.now);
     }
 }

@@ -1,7 +1,7 @@
 //! What can be asked of a reconciler.
 
 use crate::apply::{self, Difference, OrderError, Replication, Resolved};
-use crate::features::{app, data, machines, network, pool, registry, route, secret};
+use crate::features::{app, data, database, machines, network, pool, registry, route, secret};
 use regrow_model::app::Edition;
 use regrow_model::desired::{NodeGoal, StoreMembers};
 use regrow_model::feature::Feature;
@@ -50,6 +50,8 @@ pub enum Command {
     Data(InstanceId, data::Request),
     /// Change the records of backups and restores.
     Backup(Box<crate::features::data_backup::Request>),
+    /// Change the record of a database.
+    Database(Name, Box<database::Request>),
     /// Run members of the store on nodes; `None`: stop those that are not in use.
     Replicate(Option<Replication>),
     /// Change the record of the store's members; `None` removes it.
@@ -175,6 +177,7 @@ impl Command {
                 plain(request.work_out(view, instance, cause, now)?)
             }
             Command::Backup(request) => plain(request.work_out(view, cause, now)?),
+            Command::Database(name, request) => plain(request.work_out(view, name, cause, now)?),
             Command::Replicate(Some(_)) if secret::encrypts_store(view) => Err(secret::SecretError::NotEmbedded.into()),
             Command::Replicate(Some(wanted)) => plain(apply::replicate(view, wanted, cause)?),
             Command::Replicate(None) => plain(apply::end_replication(view, cause)?),

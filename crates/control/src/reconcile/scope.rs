@@ -96,6 +96,7 @@ impl Scope {
             | Key::Pool(_)
             | Key::Backup(_)
             | Key::ClusterBackups
+            | Key::Database(_)
             | Key::RecoveryKey
             | Key::Checkout(..)
             | Key::Certificate(_)

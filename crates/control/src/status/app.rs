@@ -36,6 +36,7 @@ impl Status {
             machine_groups: self.machine_groups,
             routes: self.routes,
             templates: self.templates,
+            databases: self.databases,
             data_backups: self.data_backups,
             waiting: self.waiting,
             ..super::status(&Default::default(), &[], self.at)
@@ -51,6 +52,7 @@ impl Status {
         self.services.retain(|service| owns(Kind::Service, &service.name));
         self.routes.retain(|route| owns(Kind::Route, &route.name));
         self.templates.retain(|template| owns(Kind::Template, &template.name));
+        self.databases.retain(|database| owns(Kind::Group, &database.group));
         self.data_backups.retain(|backups| owns(Kind::Group, &backups.instance.group));
         self.waiting.retain(|waiting| {
             let Ok(object) = waiting.object.parse::<Ref>() else { return false };

@@ -35,6 +35,7 @@ impl Status {
         texts.extend(self.proxies.iter_mut().flat_map(|proxy| &mut proxy.problem));
         texts.extend(self.network.iter_mut().flat_map(|tunnel| &mut tunnel.problem));
         texts.extend(self.deploys.iter_mut().flat_map(|deploy| &mut deploy.notes));
+        texts.extend(self.databases.iter_mut().flat_map(|database| database.report.problems.values_mut()));
         texts.extend(self.data_backups.iter_mut().flat_map(|backups| backups.state.problems.values_mut()));
         texts.extend(self.cluster_backups.iter_mut().flat_map(|state| state.problems.values_mut()));
         texts.extend(self.waiting.iter_mut().map(|held| &mut held.why));

@@ -206,6 +206,7 @@ mod tests {
             machine_groups: Vec::new(),
             pools: Vec::new(),
             backups: Vec::new(),
+            databases: Vec::new(),
             data_backups: Vec::new(),
             cluster_backups: None,
             store_members: Vec::new(),

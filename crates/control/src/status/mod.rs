@@ -4,6 +4,7 @@ mod app;
 mod backups;
 mod cloud;
 mod data_backups;
+mod databases;
 mod drain;
 mod hidden;
 pub mod hosts;

@@ -7,6 +7,7 @@ use super::store_members::{self, StoreMemberStatus};
 use crate::features::app::{Deploy, DeployStatus, Progress};
 use crate::features::canary::CanaryStatus;
 use crate::features::data_backup::{self, BackupState, DataBackupStatus};
+use crate::features::database::{self, DatabaseStatus};
 use crate::features::instance::status::{InstanceStatus, instance};
 use crate::features::machines::{self, MachineGroupStatus};
 use crate::features::network::{self, TunnelHealth, TunnelStatus};
@@ -79,6 +80,9 @@ pub struct Status {
     /// Backups of the store on the nodes that write them; empty if the spec orders none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub backups: Vec<BackupStatus>,
+    /// The databases of apps.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub databases: Vec<DatabaseStatus>,
     /// The instances whose data is backed up.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub data_backups: Vec<DataBackupStatus>,
@@ -313,6 +317,7 @@ pub fn status(view: &View, held: &[Held], now: Time) -> Status {
         network,
         templates,
         backups: backups::backups(view, now),
+        databases: database::statuses(view),
         data_backups: data_backup::statuses(view),
         cluster_backups: data_backup::cluster_state(view),
         store_members: store_members::store_members(view),

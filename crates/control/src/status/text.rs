@@ -3,7 +3,7 @@
 use super::overview::{MemberStatus, Overall, Status, TemplateStatus};
 use super::terminal::{Paint, indent, span};
 use super::usage::Usage;
-use super::{cloud, data_backups, instances, routes};
+use super::{cloud, data_backups, databases, instances, routes};
 use crate::features::member::OTHER_STORE;
 use regrow_model::Name;
 use regrow_model::desired::NodeGoal;
@@ -76,6 +76,7 @@ fn text(status: &Status, usage: &Usage, layout: Layout, colour: bool) -> String 
         }
     }
     routes::lines(&mut out, status, &paint);
+    databases::lines(&mut out, status, &paint);
     data_backups::lines(&mut out, status, &paint);
     // Of a node that has left or failed, nobody reads the files.
     let is_here = |node: &Name| status.nodes.iter().any(|known| known.name == *node);

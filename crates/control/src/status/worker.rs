@@ -15,6 +15,7 @@ pub fn of_worker(view: &View, node: &Name, held: &[Held], now: Time) -> Status {
     Status {
         partial: true,
         encryption: Vec::new(),
+        databases: Vec::new(),
         data_backups: Vec::new(),
         cluster_backups: None,
         ..status(&own, held, now)

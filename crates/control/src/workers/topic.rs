@@ -94,6 +94,7 @@ impl Topic {
             | Key::Pool(_)
             | Key::Backup(_)
             | Key::DataBackup(_)
+            | Key::Database(_)
             | Key::ClusterBackups
             | Key::BackupStop(_)
             | Key::Restore(_)

@@ -66,10 +66,15 @@ impl Release {
         })
     }
 
-    /// Whether one of its groups or jobs runs in a sandbox.
+    /// The same without those that Regrow has added for its databases.
+    pub fn own_groups(&self) -> impl Iterator<Item = (&Name, &spec::Group)> {
+        self.groups().filter(|(_, group)| !group.is_managed())
+    }
+
+    /// Whether one of its own groups or jobs runs in a sandbox.
     pub fn has_sandbox(&self) -> bool {
         self.all().any(|(_, object)| match &object.definition {
-            Definition::Group { spec, .. } => spec.app_sandbox.is_some(),
+            Definition::Group { spec, .. } => spec.app_sandbox.is_some() && !spec.is_managed(),
             Definition::Job { spec, .. } => spec.app_sandbox.is_some(),
             _ => false,
         })

@@ -1,6 +1,7 @@
 //! The settings of an app that are in none of its files.
 
 use super::{BuildRecord, Edition, Rules};
+use crate::database::{AppDatabase, DatabaseChange};
 use crate::spec::EnvironmentValue;
 use crate::{Domain, Name};
 use serde::{Deserialize, Serialize};
@@ -28,6 +29,9 @@ pub struct AppSettings {
     /// `None`: the nodes have not built this release.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub build: Option<BuildRecord>,
+    /// The app's databases, by their names in the app.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub databases: BTreeMap<Name, AppDatabase>,
 }
 
 /// Names that stay as they are, so that nothing restarts and no volume starts empty.
@@ -61,6 +65,9 @@ pub struct SettingsChange {
     /// The tags of all images are looked up again.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub pulls_images: bool,
+    /// By their names in the app.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub databases: BTreeMap<Name, DatabaseChange>,
 }
 
 impl AppSettings {

@@ -21,6 +21,7 @@ pub use unknown::Unknown;
 use crate::app::{ArchivedCommit, Checkout, DeployState, Edition, Owners, Release};
 use crate::backup::{BackupCatalog, BackupStop, ClusterBackups, RecoveryKey, Restore};
 use crate::condition::Condition;
+use crate::database::DatabaseRecord;
 use crate::key::{BadRecord, Keep, KeyPart, ROOT};
 use crate::machines::{MachineGroupState, Notice};
 use crate::pool::PoolState;
@@ -146,6 +147,8 @@ records! {
         instances: InstanceTable<observed::Instance>;
     /// Where an instance's data is.
     Data(instance: InstanceId) = "observed/data", observed::Data, data: BTreeMap<InstanceId, Entry<observed::Data>>;
+    /// A database of an app.
+    Database(name: Name) = "observed/database", Box<DatabaseRecord>, databases: BTreeMap<Name, Entry<DatabaseRecord>>;
     /// A template as observed, by template and node.
     Template(name: Name, node: Name) = "observed/template", Box<observed::Template>,
         template_status: BTreeMap<(Name, Name), Entry<observed::Template>>;

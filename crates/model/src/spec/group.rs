@@ -248,6 +248,11 @@ impl Group {
         }
     }
 
+    /// Whether Regrow has added it for an entry of `databases`.
+    pub fn is_managed(&self) -> bool {
+        self.app_sandbox.as_ref().is_some_and(|sandbox| sandbox.is_managed)
+    }
+
     /// The floor under planned changes: `min_healthy`, or `size` less `update.max_unavailable`.
     pub fn floor(&self) -> u32 {
         let floor = self.min_healthy.unwrap_or_else(|| self.size.saturating_sub(self.max_unavailable()));

@@ -495,8 +495,11 @@ impl Job {
                 EnvironmentValue::Secret(secret) if secret.as_file => continue,
                 EnvironmentValue::Secret(secret) => format!("${{secret.{}}}", secret.secret),
             };
-            let is_known =
-                |name: &str| inline_secret::named(name).is_some() || super::LinkVariable::named(name).is_some();
+            let is_known = |name: &str| {
+                inline_secret::named(name).is_some()
+                    || super::LinkVariable::named(name).is_some()
+                    || super::Database::named(name).is_some()
+            };
             if expand(&text, |name| is_known(name).then_some("")).is_ok() {
                 self.environment.entry(name.clone()).or_insert(text);
             }

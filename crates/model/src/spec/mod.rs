@@ -15,6 +15,7 @@ mod check;
 pub mod command;
 mod container;
 mod dashboard;
+mod database;
 mod deploy;
 mod extra_port;
 mod firewall;
@@ -57,6 +58,7 @@ pub use chat::{Chat, ChatChannel, ChatJob, ChatUser, DIRECT_MESSAGES, SlackApp};
 pub use check::{Check, CheckKind};
 pub use container::{ByteSize, ContainerSettings, Device, is_host_name};
 pub use dashboard::{Chart, Dashboard, Statistic};
+pub use database::{Database, Engine, UnsupportedValue};
 pub use deploy::{Deploy, DriftPolicy, Forge, ForgeStatus, Previews, Signers, is_spec_file};
 pub use extra_port::ExtraPort;
 pub use firewall::Firewall;
@@ -134,6 +136,10 @@ pub struct Spec {
     /// By host, the logins for the images of all groups that have no `registry`. Docker Hub is `docker.io`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub registries: BTreeMap<String, Registry>,
+    /// The databases that Regrow runs for the app. `${database.NAME}` in a variable is the URL of one.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(with = "BTreeMap<Name, database::AnyDatabase>")]
+    pub databases: BTreeMap<Name, Database>,
     /// Names with healthy endpoints.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub services: BTreeMap<Name, Service>,

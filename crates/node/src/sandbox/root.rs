@@ -8,7 +8,7 @@ use super::trusted_path::trusted_path;
 use super::{etc, share};
 use nix::sched::{CloneFlags, unshare};
 use regrow_model::app::LayerKind;
-use regrow_model::sandbox::{APP_FOLDER, Sandbox};
+use regrow_model::sandbox::{APP_FOLDER, MANAGER_PROGRAM, STORE_ACCESS_FOLDER, Sandbox};
 use rustix::mount::{MountFlags, MountPropagationFlags, UnmountFlags, mount_change, mount_remount, unmount};
 use rustix::process::{chdir, chroot, pivot_root};
 use std::collections::BTreeMap;
@@ -51,6 +51,7 @@ pub(super) fn replace(sandbox: &Sandbox) -> Result<(), SandboxError> {
     let system = system_mounts()?;
     let built = built_mounts(sandbox)?;
     let own = own_mounts(sandbox)?;
+    let of_manager = manager_mounts(sandbox)?;
     let system_links = PROGRAMS.into_iter().filter_map(|path| Some((path, link_into_usr(path)?)));
     let device_links = DEVICE_LINKS.map(|(path, target)| (path, PathBuf::from(target)));
     let links = Vec::from_iter(system_links.chain(device_links));
@@ -63,7 +64,7 @@ pub(super) fn replace(sandbox: &Sandbox) -> Result<(), SandboxError> {
     hidden_folders(sandbox).iter().filter(|folder| folder.is_dir()).try_for_each(mount_empty)?;
     mount_new("tmpfs", "/dev/shm", MountFlags::NODEV, c"mode=1777,size=25%")?;
     mount_new("devpts", "/dev/pts", MountFlags::NOEXEC, c"ptmxmode=666,mode=600,max=256")?;
-    built.iter().chain(&own).try_for_each(BindMount::attach)?;
+    built.iter().chain(&own).chain(&of_manager).try_for_each(BindMount::attach)?;
 
     mount_new("sysfs", "/sys", MountFlags::RDONLY, c"")?;
     if has_cgroup {
@@ -133,6 +134,26 @@ fn built_mounts(sandbox: &Sandbox) -> Result<Vec<BindMount>, SandboxError> {
     Ok(mounts)
 }
 
+/// The files that only the sandbox of a database has.
+fn manager_mounts(sandbox: &Sandbox) -> Result<Vec<BindMount>, SandboxError> {
+    if !sandbox.app.is_managed {
+        return Ok(Vec::new());
+    }
+    // The agent may not have filled it yet.
+    let store_access = sandbox.app.store_access_folder();
+    fs::create_dir_all(&store_access).map_err(cannot("create", &store_access))?;
+    Ok(vec![
+        BindMount::open(own_binary()?, MANAGER_PROGRAM, MountMode::ReadOnly)?,
+        BindMount::open(store_access, STORE_ACCESS_FOLDER, MountMode::ReadOnly)?,
+    ])
+}
+
+/// A file that an upgrade has replaced cannot be mounted, so this is its successor then. Source: proc_pid_exe(5).
+fn own_binary() -> Result<String, SandboxError> {
+    let path = std::env::current_exe().map_err(cannot("find", "Regrow's binary"))?;
+    Ok(path.to_string_lossy().trim_end_matches(" (deleted)").to_owned())
+}
+
 /// A folder comes before those inside it.
 fn own_mounts(sandbox: &Sandbox) -> Result<Vec<BindMount>, SandboxError> {
     let layer = Layer::over(sandbox.releases.first().ok_or(SandboxError::NoRelease)?.as_ref());
@@ -142,8 +163,10 @@ fn own_mounts(sandbox: &Sandbox) -> Result<Vec<BindMount>, SandboxError> {
         (PathBuf::from("/tmp"), trusted_path(&layer.tmp())?),
         (PathBuf::from("/var/tmp"), trusted_path(&layer.tmp())?),
         (PathBuf::from(etc::HOME), trusted_path(&layer.home(sandbox))?),
-        (shared.clone(), real_shared.clone()),
     ]);
+    if !sandbox.app.is_managed {
+        sources.insert(shared.clone(), real_shared.clone());
+    }
     for release in &sandbox.releases {
         sources.insert(release.into(), trusted_path(&Layer::over(release.as_ref()).merged())?);
     }

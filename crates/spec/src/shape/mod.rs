@@ -276,6 +276,10 @@ impl Shapes {
             let has_machines = node.member("ec2").is_some() || node.member("provider").is_some_and(is_cloud);
             return &self.root["$defs"]["AnyGroup"]["anyOf"][usize::from(has_machines)];
         }
+        if schema["$ref"] == "#/$defs/AnyDatabase" {
+            // The short form is written out by now.
+            return &self.root["$defs"]["Database"];
+        }
         if schema["anyOf"][0]["$ref"] == "#/$defs/GroupBackup" {
             return match &node.value {
                 Value::Scalar(_, Scalar::Flag(_)) => &self.root["$defs"]["GroupBackup"]["anyOf"][0],

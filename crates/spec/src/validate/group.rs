@@ -7,7 +7,7 @@ use super::{Written, container, field};
 use regrow_model::limits::{COMMAND_WORDS_MAX, GROUP_NAME_LENGTH_MAX};
 use regrow_model::spec::command::{ExpandError, GIVEN, expand};
 use regrow_model::spec::quoted::quoted;
-use regrow_model::spec::{EnvironmentValue, Group, LinkVariable, Provider, inline_secret};
+use regrow_model::spec::{Database, EnvironmentValue, Group, LinkVariable, Provider, inline_secret};
 use regrow_model::{Kind, Name};
 use std::collections::BTreeMap;
 
@@ -148,7 +148,10 @@ fn command(group: &Group, at: &At<'_>, wrong: &mut Wrongs) {
         // Values know only what Regrow gives: one that knew another would need an order.
         if let Some(EnvironmentValue::Text(text)) = group.environment.get(name) {
             let is_known = |name: &str| {
-                GIVEN.contains(&name) || inline_secret::named(name).is_some() || LinkVariable::named(name).is_some()
+                GIVEN.contains(&name)
+                    || inline_secret::named(name).is_some()
+                    || LinkVariable::named(name).is_some()
+                    || Database::named(name).is_some()
             };
             match expand(text, |name| is_known(name).then_some("")) {
                 Ok(_) => second_port(text, &at, wrong),
@@ -170,8 +173,10 @@ pub(super) fn placeholders(
     let value = |name: &str| own.and_then(|own| own.get(name));
     let is_secret = |name: &str| match value(name) {
         Some(EnvironmentValue::Secret(secret)) => !secret.as_file,
-        Some(EnvironmentValue::Text(text)) => text.split("$$").any(|part| part.contains("${secret.")),
-        None => inline_secret::named(name).is_some(),
+        Some(EnvironmentValue::Text(text)) => {
+            text.split("$$").any(|part| part.contains("${secret.") || part.contains("${database."))
+        }
+        None => inline_secret::named(name).is_some() || Database::named(name).is_some(),
     };
     let is_link = |name: &str| own.is_some() && LinkVariable::named(name).is_some();
     let is_known = |name: &str| GIVEN.contains(&name) || value(name).is_some() || is_link(name);

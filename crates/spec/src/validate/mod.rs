@@ -9,6 +9,7 @@ mod chat;
 mod container;
 mod container_settings;
 mod dashboard;
+mod database;
 mod deploy;
 mod field;
 mod group;
@@ -80,6 +81,7 @@ pub(super) fn check(spec: &Spec, root: &At<'_>, whole: bool, wrong: &mut Wrongs)
     }
     template::destinations(spec, &written, wrong);
     app::check(spec, root, &written, wrong);
+    database::check(spec, root, wrong);
     port::check(spec, &written, wrong);
     route::check(spec, root, &written, wrong);
     container::checks(spec, &written, wrong);

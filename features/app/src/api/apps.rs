@@ -26,6 +26,7 @@ use regrow_control::features::{data, network, route};
 use regrow_control::reconcile::Command;
 use regrow_model::app::{App, RemovedApp, owner};
 use regrow_model::limits::RELEASES_KEPT;
+use regrow_model::spec::Engine;
 use regrow_model::spec::NodeSelector;
 use regrow_model::{Digest, Kind, Name, Ref, View};
 use regrow_node::clock::now;
@@ -223,6 +224,8 @@ pub fn running(view: &View, app: &Name, this_node: Name) -> AppDetails {
         found.settings.data = data.filter_map(|path| path.strip_prefix(&shared)).map(str::to_owned).collect();
         found.settings.has_database_url =
             found.variables.contains(DATABASE_URL) || deploy.wanted.spec.environment.contains_key(DATABASE_URL);
+        let databases = deploy.settings().databases;
+        found.settings.has_database_url |= databases.values().any(|database| database.engine() == Engine::Postgres);
         found.health = deploy.health(now());
         found.groups_down = deploy.groups_down(now());
         found.postponed = deploy.postponed_updates().collect();

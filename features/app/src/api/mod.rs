@@ -33,6 +33,8 @@ use regrow_control::apply::Difference;
 use regrow_control::features::app::{Health, UploadSettings};
 use regrow_control::features::route::RouteStatus;
 use regrow_model::app::{CommitId, Edition, Project};
+use regrow_model::database::DatabaseChange;
+use regrow_model::spec::Engine;
 use regrow_model::{Digest, Domain, Name, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -163,6 +165,9 @@ pub struct NewRelease {
     /// The tags of all images are looked up again.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub pull: bool,
+    /// The app gets a database of each of these engines, unless it has one.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub databases: Vec<Engine>,
 }
 
 /// An upload that waits for its rollout.
@@ -202,6 +207,9 @@ pub struct NewChange {
     pub add_domains: Vec<Domain>,
     /// Domains not to serve any more.
     pub remove_domains: Vec<Domain>,
+    /// By the names of the databases in the app.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub change_databases: BTreeMap<Name, DatabaseChange>,
 }
 
 /// The result of a [`NewChange`].

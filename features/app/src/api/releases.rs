@@ -21,6 +21,7 @@ use regrow_control::features::app::{
 };
 use regrow_control::reconcile::{Answer, Command};
 use regrow_model::app::{CommitId, CommitInfo, Release, SettingsChange};
+use regrow_model::database::DatabaseChange;
 use regrow_model::{CauseId, Name};
 use regrow_node::clock::now;
 use std::collections::BTreeSet;
@@ -120,6 +121,7 @@ pub(super) async fn amend(
         reaches_databases: asked.databases,
         added_domains: asked.add_domains,
         removed_domains: asked.remove_domains,
+        databases: asked.change_databases,
         ..SettingsChange::default()
     };
     let mut values = NewValues::new(&backend.agent, &app);
@@ -152,9 +154,11 @@ impl<'a> UploadRequest<'a> {
         let known = self
             .inspect(Vec::new(), |deploy| Ok((deploy.inputs(None)?, deploy.current_variables(), secrets_of(deploy))));
         let (inputs, variables, in_use) = known.await?;
+        let required = self.release.databases.iter();
         let mut change = SettingsChange {
             edition: self.release.edition,
             pulls_images: self.release.pull,
+            databases: required.map(|engine| (engine.default_name(), DatabaseChange::Require(*engine))).collect(),
             ..SettingsChange::default()
         };
         match &self.release.settings.environment {
@@ -301,7 +305,13 @@ fn subject_of(change: &SettingsChange) -> String {
     });
     let added = change.added_domains.iter().map(|domain| format!("add {domain}"));
     let removed = change.removed_domains.iter().map(|domain| format!("remove {domain}"));
-    Vec::from_iter(variables.chain(added).chain(removed)).join(", ")
+    let databases = change.databases.iter().map(|(name, change)| match change {
+        DatabaseChange::Declare(_) | DatabaseChange::Require(_) => format!("add the database {name}"),
+        DatabaseChange::Remove => format!("remove the database {name}"),
+        DatabaseChange::Rotate => format!("rotate the password of {name}"),
+        DatabaseChange::Install(_) => format!("update the programs of {name}"),
+    });
+    Vec::from_iter(variables.chain(added).chain(removed).chain(databases)).join(", ")
 }
 
 fn author(reported: &str, caller: &RequestContext) -> String {

@@ -13,7 +13,7 @@ mod rollback;
 mod scale;
 
 pub use choice::AppChoice;
-pub use follow::until_settled;
+pub use follow::{change as change_settings, until_settled};
 
 use regrow_client::exit::Failure;
 use regrow_client::target::Target;

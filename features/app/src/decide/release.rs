@@ -2,7 +2,8 @@
 
 use super::{Build, pulled};
 use regrow_control::apply;
-use regrow_control::features::app::{Deploy, ReleaseError, check_size, domains, variables};
+use regrow_control::features::app::{Deploy, DeployError, ReleaseError, check_size, domains, variables};
+use regrow_control::features::database;
 use regrow_model::app::{Release, ReleaseObject, UsedFiles, Variables};
 use regrow_model::{Definition, Digest, Kind, Ref, desired};
 
@@ -13,7 +14,8 @@ impl Build {
         let is_command =
             |object: &Ref| object.kind == Kind::Group && groups.get(&object.name).is_some_and(|group| group.once);
         let of_app = self.settings.variables.clone().unwrap_or_default();
-        let databases = variables::databases(deploy.current());
+        let current = &*database::detach(deploy.current());
+        let databases = variables::databases(current);
         let mut release = Release { settings: self.settings.clone(), ..Release::default() };
         if self.settings.variables.is_none() && !deploy.wanted.source.is_git() {
             release.file_variables = Some(deploy.wanted.spec.environment.clone());
@@ -26,9 +28,10 @@ impl Build {
                 spec.after.retain(|first| !is_command(first));
             }
             let is_database = object.kind == Kind::Group && databases.contains(&object.name);
-            let unchanged = if is_database { self.with_running_variables(deploy, &object, &definition) } else { None };
+            let unchanged =
+                if is_database { self.with_running_variables(deploy, current, &object, &definition) } else { None };
             let (released, given) =
-                unchanged.unwrap_or_else(|| self.with_variables(deploy, &object, definition, &of_app));
+                unchanged.unwrap_or_else(|| self.with_variables(deploy, current, &object, definition, &of_app));
             if given != of_app {
                 release.other_variables.insert(object.clone(), given);
             }
@@ -36,6 +39,9 @@ impl Build {
             section.insert(object, released);
         }
         domains::add(&mut release)?;
+        database::follow_spec(*deploy, &mut release.settings.databases, &self.resolved.spec.databases)
+            .and_then(|()| database::attach(*deploy, &mut release))
+            .map_err(DeployError::from)?;
         check_size(&release)?;
         if let Some(allowed) = &self.preview_privileges {
             deploy.check_privileges(&release, allowed).map_err(ReleaseError::PrivilegedPreview)?;
@@ -47,13 +53,13 @@ impl Build {
     fn with_running_variables(
         &self,
         deploy: Deploy<'_>,
+        current: &Release,
         object: &Ref,
         definition: &Definition,
     ) -> Option<(ReleaseObject, Variables)> {
         self.settings.variables.as_ref()?;
-        let current = deploy.current();
         let running = current.other_variables.get(object).cloned().unwrap_or_else(|| deploy.variables_in(current));
-        let (new, given) = self.with_variables(deploy, object, definition.clone(), &running);
+        let (new, given) = self.with_variables(deploy, current, object, definition.clone(), &running);
         let old = current.get(object)?;
         let is_same = new.files == old.files && version(deploy, &new.definition) == version(deploy, &old.definition);
         is_same.then_some((new, given))
@@ -63,21 +69,23 @@ impl Build {
     fn with_variables(
         &self,
         deploy: Deploy<'_>,
+        current: &Release,
         object: &Ref,
         mut definition: Definition,
         offered: &Variables,
     ) -> (ReleaseObject, Variables) {
         let given = variables::give(&mut definition, offered);
-        (self.object(deploy, object, definition), given)
+        (self.object(deploy, current, object, definition), given)
     }
 
     fn changes_sandbox(&self, deploy: Deploy<'_>) -> bool {
-        let had_one = deploy.current().groups().any(|(_, group)| group.app_sandbox.is_some());
+        let had_one = deploy.current().own_groups().any(|(_, group)| group.app_sandbox.is_some());
         had_one != self.resolved.spec.groups.values().any(|group| group.app_sandbox.is_some())
     }
 
-    fn object(&self, deploy: Deploy<'_>, object: &Ref, mut definition: Definition) -> ReleaseObject {
-        let old = deploy.current().get(object);
+    /// `current`: the current release without its databases.
+    fn object(&self, deploy: Deploy<'_>, current: &Release, object: &Ref, mut definition: Definition) -> ReleaseObject {
+        let old = current.get(object);
         if let Definition::Group { spec, pinned, .. } = &mut definition {
             pulled::keep(&object.name, spec, deploy.current());
             let known = match old.map(|old| &old.definition) {

@@ -18,6 +18,7 @@ pub(super) fn resolve(inputs: &ReleaseInputs, spec: &mut Spec, tree: &mut Tree) 
         name: inputs.app.clone(),
         folder: inputs.wanted.folder.clone(),
         is_database: false,
+        is_managed: false,
         firewall: spec.firewall.clone(),
     };
     let owner = Some(user_id(&inputs.app, None));

@@ -110,7 +110,7 @@ fn add_variables(deploy: &spec::Deploy, spec: &mut Spec) {
 
 /// The settings of the whole cluster stay out of git, so that no commit can disable logins, alerts or its own rollback.
 fn check_sections(cluster: Option<&Name>, source: Source, spec: &Spec) -> Result<(), SourceError> {
-    const DEPLOYED: [&str; 18] = [
+    const DEPLOYED: [&str; 19] = [
         "app",
         "edition",
         "external",
@@ -119,6 +119,7 @@ fn check_sections(cluster: Option<&Name>, source: Source, spec: &Spec) -> Result
         "build",
         "builder",
         "packages",
+        "databases",
         "services",
         "groups",
         "machine_groups",

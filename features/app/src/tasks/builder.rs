@@ -5,10 +5,11 @@ use super::server_build::{FailedBuild, ServerBuildError};
 use crate::client::FileError;
 use crate::client::pipe::blocking;
 use crate::client::sites;
-use crate::context::{Context, Task};
+use crate::context::{Context, PrepareError, Task};
 use crate::decide::{Build, SourceError, decode, pulled};
 use regrow_api::AgentError;
-use regrow_control::features::app::{Deploy, Reason, ReleaseError, ReleaseInputs, Request, next_to_build};
+use regrow_control::features::app::{Deploy, DeployError, Reason, ReleaseError, ReleaseInputs, Request, next_to_build};
+use regrow_control::features::database;
 use regrow_model::app::{CommitInfo, Release, SettingsChange, Tree};
 use regrow_model::limits::SPEC_BYTES_MAX;
 use regrow_model::{Digest, Key, Name};
@@ -29,6 +30,8 @@ pub enum BuildError {
     OnNode { node: Name, error: Box<BuildError> },
     #[error("{error}\n`regrow deploy retry {app}` tries again when the image is there")]
     NoImage { app: Name, error: AgentError },
+    #[error("database {name}: {error}")]
+    Database { name: Name, error: PrepareError },
     #[error(transparent)]
     Agent(#[from] AgentError),
     #[error(transparent)]
@@ -57,6 +60,7 @@ impl BuildError {
             BuildError::Files(error) => error.is_retryable(),
             BuildError::Git { is_retryable, .. } => *is_retryable,
             BuildError::Agent(_) => true,
+            BuildError::Database { error, .. } => matches!(error.downcast_ref(), Some(AgentError::Unavailable(_))),
             BuildError::OnServer(failed) => matches!(*failed.error, ServerBuildError::Agent(_)),
             BuildError::Source(_)
             | BuildError::Release(_)
@@ -157,9 +161,42 @@ async fn publish(
     deploy: Deploy<'_>,
     commit: &CommitInfo,
 ) -> Result<Release, BuildError> {
-    if let Some(change) = commit.amendment() {
-        return Ok(deploy.amended(change)?);
+    let release = match commit.amendment().cloned() {
+        Some(change) => {
+            let name = deploy.name.clone();
+            context.agent.report(move |snapshot| Deploy::of(&snapshot.view, &name)?.amended(&change)).await??
+        }
+        None => publish_files(context, reader, deploy, commit).await?,
+    };
+    prepare_databases(context, deploy, release).await
+}
+
+/// Completes the databases of a release, which may be new or need other programs.
+async fn prepare_databases(context: &Context, deploy: Deploy<'_>, release: Release) -> Result<Release, BuildError> {
+    if release.settings.databases.is_empty() {
+        return Ok(release);
     }
+    let lost = lost_trees(context, deploy).await;
+    let mut release = database::detach(&release).into_owned();
+    for (name, database) in &mut release.settings.databases {
+        database.runtime.take_if(|tree| lost.contains(tree));
+        let prepared = context.databases.prepare(context, *deploy, database).await;
+        prepared.map_err(|error| BuildError::Database { name: name.clone(), error })?;
+    }
+    let app = deploy.name.clone();
+    let attached = context.agent.report(move |snapshot| -> Result<Release, DeployError> {
+        database::attach(*Deploy::of(&snapshot.view, &app)?, &mut release)?;
+        Ok(release)
+    });
+    Ok(attached.await?.map_err(ReleaseError::from)?)
+}
+
+async fn publish_files(
+    context: &Context,
+    reader: &impl CommitReader,
+    deploy: Deploy<'_>,
+    commit: &CommitInfo,
+) -> Result<Release, BuildError> {
     let inputs = inputs(context, deploy.name.clone(), commit.change.clone()).await?;
     let mut build = reader.publish(deploy, commit, inputs).await?;
     build.lost_trees = lost_trees(context, deploy).await;

@@ -136,6 +136,7 @@ fn is_unhealthy(view: &View, object: &Ref) -> bool {
             pool.is_empty || pool.problem.is_some() || pool.claims.values().any(|claim| claim.problem.is_some())
         }),
         Kind::Group if Primary::problem_of_group(view, name).is_some() => true,
+        Kind::Group if view.databases.get(name).is_some_and(|database| !database.report.problems.is_empty()) => true,
         Kind::Group if data_backup::is_failing(view, name) => true,
         Kind::Group => view.groups.get(name).is_some_and(|group| {
             view.assignments_of(name).filter(|(id, _)| view.is_healthy(id)).count() < group.spec.size as usize

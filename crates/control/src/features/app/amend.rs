@@ -1,8 +1,9 @@
-//! Releases that need no files: an existing release with other variables or domains.
+//! Releases that need no files: an existing release with other variables, domains or databases.
 
 use super::deploy::Deploy;
 use super::error::{DeployError, ReleaseError};
 use super::{domains, variables};
+use crate::features::database;
 use regrow_model::app::{Release, SettingsChange};
 use regrow_model::limits::RELEASE_BYTES_MAX;
 use regrow_model::{Kind, Name, Ref};
@@ -12,7 +13,7 @@ use std::collections::BTreeSet;
 impl<'a> Deploy<'a> {
     /// The current release with a change of its settings.
     pub fn amended(self, change: &SettingsChange) -> Result<Release, ReleaseError> {
-        let current = self.current();
+        let current = &*database::detach(self.current());
         let mut release = Release { settings: self.inputs(Some(change))?.settings, ..current.clone() };
         if !change.variables.is_empty() {
             let spared = if change.reaches_databases { BTreeSet::new() } else { variables::databases(current) };
@@ -25,6 +26,7 @@ impl<'a> Deploy<'a> {
         domains::check_removal(current, &change.removed_domains)?;
         domains::remove(&mut release, &change.removed_domains);
         domains::add(&mut release)?;
+        database::attach(*self, &mut release).map_err(DeployError::from)?;
         check_size(&release)?;
         Ok(release)
     }
@@ -33,12 +35,13 @@ impl<'a> Deploy<'a> {
     pub fn check_amendment(self, change: &SettingsChange, amended: &Release) -> Result<(), DeployError> {
         let settings = self.settings();
         let known = self.current_variables();
-        let groups = amended.groups().count();
+        let groups = amended.own_groups().count();
         for (name, value) in &change.variables {
             let is_from_spec = match value {
                 Some(_) => groups_without(amended, name).len() == groups,
                 None => {
-                    !known.contains_key(name) && amended.groups().all(|(_, group)| group.environment.contains_key(name))
+                    !known.contains_key(name)
+                        && amended.own_groups().all(|(_, group)| group.environment.contains_key(name))
                 }
             };
             if is_from_spec && groups > 0 {
@@ -55,8 +58,24 @@ impl<'a> Deploy<'a> {
         }
     }
 
-    /// An earlier release as a rollback restores it. It gets today's domains, because DNS does not roll back.
+    /// An earlier release as a rollback restores it. It gets today's domains and databases, because DNS and data do not roll back.
     pub fn restored(self, earlier: &'a Release) -> Cow<'a, Release> {
+        let release = self.with_todays_domains(earlier);
+        let today = &self.current().settings.databases;
+        if release.settings.databases == *today {
+            return release;
+        }
+        let mut restored = database::detach(&release).into_owned();
+        // One that was removed since returns, because that release needs it.
+        restored.settings.databases.extend(today.clone());
+        match database::attach(*self, &mut restored) {
+            Ok(()) => Cow::Owned(restored),
+            // That release has a group of the same name.
+            Err(_) => release,
+        }
+    }
+
+    fn with_todays_domains(self, earlier: &'a Release) -> Cow<'a, Release> {
         let today = &self.current().settings.domains;
         if earlier.settings.domains == *today {
             return Cow::Borrowed(earlier);
@@ -75,7 +94,7 @@ impl<'a> Deploy<'a> {
 
 /// The groups of a release that do not get the app's value of a variable.
 pub fn groups_without(release: &Release, variable: &str) -> BTreeSet<Name> {
-    let names = release.groups().map(|(name, _)| name);
+    let names = release.own_groups().map(|(name, _)| name);
     names.filter(|name| !variables::reaches(release, &Ref::new(Kind::Group, name), variable)).cloned().collect()
 }
 

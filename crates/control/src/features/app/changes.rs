@@ -5,7 +5,7 @@ use super::deploy::Deploy;
 use super::error::ReleaseError;
 use crate::apply::applied::Applied;
 use crate::apply::difference::{Difference, Verb};
-use crate::features::{data, network, route, secret};
+use crate::features::{data, database, network, route, secret};
 use regrow_model::app::owner;
 use regrow_model::app::{App, Current, DeployState, Release, Source, UsedFiles};
 use regrow_model::key::{Change, Record};
@@ -42,7 +42,8 @@ impl Deploy<'_> {
 
     /// Refuses a release that would overwrite the objects or take the traffic of others, or that lacks a secret.
     pub fn check(self, release: &Release) -> Result<(), ReleaseError> {
-        for (object, released) in release.all() {
+        // The secrets of a database are made with its release.
+        for (object, released) in database::detach(release).all() {
             secret::check_object(self.view, object, &released.definition).map_err(|error| self.with_remedy(error))?;
         }
         for command in release.commands.keys() {

@@ -70,8 +70,8 @@ fn main_domain(release: &Release) -> Option<&Domain> {
 }
 
 fn create_route(release: &mut Release, domains: Vec<Domain>) -> Result<(), DeployError> {
-    let is_alone = release.groups().count() == 1;
-    let web = release.groups().find(|(name, _)| is_alone || is_web(name));
+    let is_alone = release.own_groups().count() == 1;
+    let web = release.own_groups().find(|(name, _)| is_alone || is_web(name));
     let web = web.filter(|(name, _)| !release.objects.contains_key(&Ref::new(Kind::Route, name)));
     let Some((name, service)) = web.and_then(|(name, group)| Some((name.clone(), group.service.clone()?))) else {
         return Err(DeployError::NoWebGroup(domains[0].clone()));

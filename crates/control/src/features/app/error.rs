@@ -1,5 +1,6 @@
 //! Why a request about a deploy is refused.
 
+use crate::features::database::DatabaseError;
 use crate::features::network::NetworkError;
 use crate::features::route::RouteError;
 use crate::features::secret::SecretError;
@@ -92,6 +93,8 @@ pub enum DeployError {
     RenamesCopy(Name),
     #[error("that name is too long for the copy {0}")]
     LongName(Name),
+    #[error(transparent)]
+    Database(#[from] DatabaseError),
     #[error("deploy {0} is not paused")]
     NotPaused(Name),
     #[error("the newest commit of deploy {0} has not failed, so there is nothing to retry")]

@@ -25,7 +25,7 @@ impl Deploy<'_> {
 }
 
 fn firewall_of(release: &Release) -> Option<&Firewall> {
-    release.groups().find_map(|(_, group)| Some(&group.app_sandbox.as_ref()?.firewall))
+    release.own_groups().find_map(|(_, group)| Some(&group.app_sandbox.as_ref()?.firewall))
 }
 
 fn covers(new: &BTreeSet<Ports>, old: &BTreeSet<Ports>) -> bool {

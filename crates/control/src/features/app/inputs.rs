@@ -3,7 +3,7 @@
 use super::deploy::Deploy;
 use super::error::DeployError;
 use crate::apply::edition;
-use crate::features::data;
+use crate::features::{data, database};
 use regrow_model::app::{App, AppSettings, Edition, KeptNames, Privileges, Release, SettingsChange, Source, Variables};
 use regrow_model::{Name, desired};
 
@@ -81,7 +81,7 @@ impl Deploy<'_> {
 
     /// The inputs of the next release. It needs the whole view.
     ///
-    /// Errors: `EarlierEdition`.
+    /// Errors: `EarlierEdition`, `Database`.
     pub fn inputs(self, change: Option<&SettingsChange>) -> Result<ReleaseInputs, DeployError> {
         let (edition_min, kept_names) = match self.state.current {
             None if let Some(removed) = data::removed_app(self.view, self.name) => {
@@ -99,8 +99,12 @@ impl Deploy<'_> {
             kept_names,
         };
         inputs.choose_edition(change.and_then(|change| change.edition))?;
+        database::inherit(*self, &mut inputs.settings.databases)?;
         if let Some(change) = change {
             self.change_settings(&mut inputs.settings, change);
+            for (name, change) in &change.databases {
+                database::change(*self, &mut inputs.settings.databases, name, change)?;
+            }
         }
         Ok(inputs)
     }

@@ -6,6 +6,7 @@ use super::health::{self, Health};
 use super::{changes, commands, sizes};
 use crate::apply::difference::Difference;
 use crate::features::canary::CanaryStatus;
+use crate::features::database;
 use regrow_model::app::{
     App, Checkout, CommitId, Current, Phase, Release, ReleaseObject, Rollout, SiteRequest, Source, Verdict,
 };
@@ -59,11 +60,11 @@ pub(super) fn built(edit: &mut Edit<'_>, commit: &CommitId, release: &Release, r
         return edit.set_verdict(commit, Verdict::Refused, &reason);
     }
     // More often a file in the wrong folder than the end of an app.
-    let has_groups = |release: &Release| release.objects.keys().any(|object| object.kind == Kind::Group);
+    let has_groups = |release: &Release| own_groups(release).next().is_some();
     let goes_on = match deploy.wanted.source {
         Source::Git => has_groups(release),
         // Another app can be in a folder of the same name.
-        Source::Upload => release.objects.keys().any(|object| object.kind == Kind::Group && deploy.owns(object)),
+        Source::Upload => own_groups(release).any(|object| deploy.owns(object)),
     };
     if has_groups(deploy.current()) && !goes_on && deploy.state.confirmed.as_ref() != Some(commit) {
         edit.state.unconfirmed = Some(commit.clone());
@@ -74,6 +75,11 @@ pub(super) fn built(edit: &mut Edit<'_>, commit: &CommitId, release: &Release, r
     let id = edit.store(release);
     start(edit, commit, id, requests.clone());
     reset_checkouts(edit, Some(release));
+}
+
+/// The groups of a release's spec, also those of machines.
+fn own_groups(release: &Release) -> impl Iterator<Item = &Ref> {
+    release.objects.keys().filter(|object| object.kind == Kind::Group && !database::is_part(release, object))
 }
 
 pub(super) fn start_return(edit: &mut Edit<'_>, earlier: &Current) {
@@ -99,7 +105,8 @@ fn start(edit: &mut Edit<'_>, commit: &CommitId, release: Digest, requests: BTre
 /// has run until just now still has the changes of its sandbox.
 fn reset_checkouts(edit: &mut Edit<'_>, coming: Option<&Release>) {
     let running: BTreeSet<Digest> = edit.deploy.current().trees().collect();
-    let sandboxed = coming.into_iter().filter(|release| release.has_sandbox()).flat_map(Release::trees);
+    let has_sandbox = |release: &&Release| release.has_sandbox() || !release.settings.databases.is_empty();
+    let sandboxed = coming.into_iter().filter(has_sandbox).flat_map(Release::trees);
     let returning: BTreeSet<Digest> = sandboxed.filter(|tree| !running.contains(tree)).collect();
     for (node, checkout) in edit.deploy.checkouts() {
         let reset = Checkout { trees: &checkout.trees - &returning, errors: BTreeMap::new(), ..checkout.clone() };

@@ -6,8 +6,10 @@ use super::step::Step;
 use super::{history, variables};
 use crate::apply::difference::Difference;
 use crate::features::canary::CanaryStatus;
+use crate::features::database::DatabaseStatus;
 use regrow_model::app::App;
 use regrow_model::app::{Commit, CommitId, Edition, Fingerprint, Phase, Prefix, Project, Rollout, Source, Verdict};
+use regrow_model::database::{DatabaseChange, DatabaseRecord, archive_group};
 use regrow_model::{Domain, InstanceId, Kind, Name, Ref, Revision, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -83,6 +85,9 @@ pub struct DeployDetails {
     /// The groups that restart only when they are named.
     #[serde(default)]
     pub databases: BTreeSet<Name>,
+    /// The databases that Regrow runs for it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub managed_databases: Vec<DatabaseStatus>,
     /// The groups and jobs whose output is its log.
     #[serde(default)]
     pub log_owners: BTreeSet<Name>,
@@ -131,6 +136,13 @@ impl Progress {
 }
 
 impl DeployDetails {
+    /// Whether Regrow has added this group for one of the app's databases.
+    pub fn is_managed(&self, group: &Name) -> bool {
+        self.managed_databases
+            .iter()
+            .any(|database| database.group == *group || archive_group(&database.group) == *group)
+    }
+
     /// The start of its objects' names.
     pub fn prefix(&self) -> Prefix<'_> {
         Prefix::new(&self.status.name, self.copy.as_ref())
@@ -204,6 +216,7 @@ impl<'a> Deploy<'a> {
             log_owners: self.log_owners(),
             commands: coming.unwrap_or(self.current()).commands.keys().cloned().collect(),
             databases: variables::databases(self.applied()),
+            managed_databases: DatabaseStatus::of_app(*self),
             domains: self.applied().routes().flat_map(|(_, route)| route.domain.clone()).collect(),
             git: self.wanted.spec.git.clone(),
             build: self.wanted.spec.build,
@@ -271,6 +284,7 @@ impl<'a> Deploy<'a> {
         notes.extend(
             history::next_to_build(state).filter(|_| self.wanted.spec.build).map(|id| format!("building {id}")),
         );
+        notes.extend(self.installing().map(|name| format!("installing the programs of the database {name}")));
         notes.extend(state.paused.iter().map(|why| format!("paused until `regrow deploy resume {name}`: {why}")));
         notes.extend(state.fetch_error.clone());
         notes.extend(self.failed_head().map(|head| format!("{} was {}", self.title(&head.info.id), head.summary())));
@@ -304,6 +318,18 @@ impl<'a> Deploy<'a> {
         notes.extend(self.wanted.preview_of.iter().map(|parent| format!("a preview of deploy/{parent}{domain}")));
         notes.extend(state.renamed.iter().map(|new| format!("the app is now called {new}")));
         notes.iter().filter_map(|note| note.lines().next()).map(str::to_owned).collect()
+    }
+
+    /// A database that the next release waits for.
+    fn installing(self) -> Option<&'a Name> {
+        let next = self.state.commit(history::next_to_build(self.state)?)?;
+        let changes = next.info.change.iter().flat_map(|change| &change.databases);
+        let mut updated = changes.filter(|(_, change)| matches!(change, DatabaseChange::Install(_)));
+        let is_new = |name: &Name, record: &DatabaseRecord| {
+            record.app == *self.name && record.version.is_none() && !self.view.groups.contains_key(name)
+        };
+        let mut new = self.view.databases.iter().filter(|(name, record)| is_new(name, record));
+        updated.next().map(|(name, _)| name).or_else(|| new.next().map(|(name, _)| name))
     }
 
     fn activity(self, rollout: &Rollout, now: Time) -> String {

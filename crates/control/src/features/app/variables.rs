@@ -30,7 +30,9 @@ pub fn give(definition: &mut Definition, variables: &Variables) -> Variables {
 /// The groups that a changed variable does not restart: servers with data that only the app's other groups call. One
 /// instance cannot restart without failed requests.
 pub fn databases(release: &Release) -> BTreeSet<Name> {
-    databases_among(&Vec::from_iter(release.groups()), release.routes())
+    let mut all = databases_among(&Vec::from_iter(release.own_groups()), release.routes());
+    all.extend(release.groups().filter(|(_, group)| group.is_managed()).map(|(name, _)| name.clone()));
+    all
 }
 
 /// The databases among all groups of an app with these routes.

@@ -14,6 +14,8 @@ pub enum BackupError {
     NotDeployed,
     #[error("there is no such backup: `regrow backup ls` lists the ids and the times of all")]
     NoBackup,
+    #[error("all this data is in the database {0}: `regrow db restore --at TIME` restores it")]
+    OnlyDatabase(Name),
     #[error("name the data to restore, with `--app NAME` or `--group NAME`")]
     NothingSelected,
     #[error("none of this data is on a lost node, so nothing was changed; to return to a backup, leave out --lost")]

@@ -8,7 +8,7 @@ use regrow_model::app::App;
 use regrow_model::backup::{BackupCatalog, DataBackup, Repository};
 use regrow_model::data::{DataLocation, ExpectedData};
 use regrow_model::observed::{Data, Phase};
-use regrow_model::spec::{Backups, GroupBackup};
+use regrow_model::spec::{Backups, Engine, GroupBackup};
 use regrow_model::{InstanceId, Kind, Name, Ref, Standing, Time, View};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -227,6 +227,10 @@ fn section(view: &View) -> Option<&Backups> {
 fn of(view: &View, id: &InstanceId, data: &Data) -> Option<DataSlot> {
     // A release command works on the data of another group. A claim is only a worker's word.
     let group = view.groups.get(&id.group).filter(|group| !group.spec.once && !data.claimed)?;
+    // Its archive has its backups, and a single instance must never get other data than the rest.
+    if view.databases.get(&id.group).is_some_and(|database| database.engine == Engine::Postgres) {
+        return None;
+    }
     let app = App::owning(view, &Ref::new(Kind::Group, &id.group));
     let mut datasets = Vec::from_iter(&data.datasets);
     datasets.retain(|dataset| DataUse::of(view, id, data, &dataset.node, &dataset.location) != DataUse::Orphaned);

@@ -5,6 +5,7 @@
 use super::error::SecretError;
 use super::uses::{running, users};
 use regrow_model::app::{App, AppSettings};
+use regrow_model::database::{key_secret, login_secret};
 use regrow_model::key::{Change, Record};
 use regrow_model::limits::OBJECTS_MAX;
 use regrow_model::secret::{SealedValue, StoredSecret};
@@ -36,7 +37,7 @@ pub(crate) fn store(
     Ok(Recorded { changes, events: Vec::new() })
 }
 
-/// The values that no kept release, queued change, instance or data of a removed app needs.
+/// The values that no kept release, queued change, instance, database or data of a removed app needs.
 pub fn unused(view: &View) -> BTreeSet<Name> {
     let of_apps = view.secrets.iter().filter(|(_, secret)| secret.app.is_some());
     let mut unused: BTreeSet<Name> = of_apps.map(|(name, _)| name.clone()).collect();
@@ -45,7 +46,9 @@ pub fn unused(view: &View) -> BTreeSet<Name> {
         return BTreeSet::new();
     }
     let removed = crate::features::data::removed_apps(view).flat_map(|app| app.settings.stored_secrets().cloned());
-    for needed in App::all(view).flat_map(needed_by).chain(removed) {
+    let of_databases =
+        view.databases.iter().flat_map(|(name, record)| [key_secret(name), login_secret(name, record.login)]);
+    for needed in App::all(view).flat_map(needed_by).chain(removed).chain(of_databases) {
         unused.remove(&needed);
     }
     if !unused.is_empty() {

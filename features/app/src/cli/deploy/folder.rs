@@ -24,7 +24,7 @@ use regrow_client::exit::{Code, Failure, print, say};
 use regrow_control::apply::Verb;
 use regrow_control::features::app::UploadSettings;
 use regrow_model::app::{Edition, Project, Tree};
-use regrow_model::spec::{BuildPlace, Spec};
+use regrow_model::spec::{BuildPlace, Engine, Spec};
 use regrow_model::{Kind, Name};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -37,6 +37,9 @@ pub(super) struct Folder {
     edition: EditionFlags,
     #[command(flatten)]
     refresh: Refresh,
+    /// Give the app a database, unless it has one: `postgres` or `valkey`; can be repeated. Later releases keep it
+    #[arg(long, value_name = "ENGINE")]
+    db: Vec<Engine>,
     /// Install the distribution's Docker on all nodes that have none
     #[arg(long, conflicts_with_all = ["dry_run", "print"])]
     install_docker: bool,
@@ -87,6 +90,7 @@ impl Folder {
             (env_file::checked_sources(&folder, &slug, env_file, &running.settings)?, variables?)
         };
         running.settings.has_database_url |= variables.as_ref().is_some_and(|file| file.contains_key(DATABASE_URL));
+        running.settings.has_database_url |= self.db.contains(&Engine::Postgres);
         let app = &folder.deploy;
         let current = &running.settings;
         if edition.rules().server_builds {
@@ -231,6 +235,7 @@ impl Folder {
             secrets: SecretValues::new(),
             project: None,
             pull: self.refresh.pull,
+            databases: self.db.clone(),
         }
     }
 

@@ -8,7 +8,8 @@ mod steps;
 
 pub(super) use groups::groups;
 pub use groups::until_settled;
-pub(super) use release::{Purpose, change, run};
+pub use release::change;
+pub(super) use release::{Purpose, run};
 
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure};

@@ -43,7 +43,7 @@ struct Follower<'a> {
 }
 
 /// Sends a change of settings, and follows its release.
-pub(crate) async fn change(client: &Client, app: &DeployDetails, change: NewChange, json: bool) -> Result<(), Failure> {
+pub async fn change(client: &Client, app: &DeployDetails, change: NewChange, json: bool) -> Result<(), Failure> {
     let change = NewChange { author: git::author(Path::new(".")), ..change };
     let Amended { queued } = client.post(&choice::route(app, "changes"), &change).await?;
     if let Some(queued) = queued {
@@ -88,6 +88,9 @@ pub(crate) async fn run(
     }
     follower.steps.end();
 
+    for database in &details.managed_databases {
+        follower.warnings.extend(database.notes.iter().map(|note| format!("database {}: {note}", database.name)));
+    }
     let app = details.status.shown_name();
     let id = info.id;
     if json {

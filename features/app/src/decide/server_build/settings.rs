@@ -7,8 +7,8 @@ use regrow_model::Name;
 use regrow_model::app::{BuildRecord, Privilege, Privileges, Tree, Variables};
 use regrow_model::spec::Encoding;
 use regrow_model::spec::command::expand;
-use regrow_model::spec::{Builder, EnvironmentValue, Firewall, LinkVariable, Provider, Spec, inline_secret};
-use std::collections::BTreeSet;
+use regrow_model::spec::{Builder, Engine, EnvironmentValue, Firewall, LinkVariable, Provider, Spec, inline_secret};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Stands for each service in a variable. A build must not depend on a database, but settings must still parse its URL.
 const NO_SERVICE: &str = "unavailable.invalid:1";
@@ -43,8 +43,12 @@ impl BuildSettings {
         built::check_sandboxed(&resolved.spec)?;
         files::check_secrets(&inputs.wanted.spec, &resolved.definitions(), &tree)?;
         let spec = resolved.spec;
+        let mut engines = BTreeMap::new();
+        engines.extend(inputs.settings.databases.iter().map(|(name, database)| (name, database.engine())));
+        engines.extend(spec.databases.iter().map(|(name, database)| (name, database.engine)));
         let mut variables = variables_of(&inputs);
         variables.extend(common_variables(&spec));
+        add_database_urls(&mut variables, &engines);
         let has = |privilege| allowed.is_none_or(|allowed| allowed.contains(&privilege));
         let firewall = Firewall {
             node_ports: spec.firewall.node_ports.iter().copied().filter(|_| has(Privilege::NodePorts)).collect(),
@@ -90,6 +94,22 @@ pub(crate) fn filled_in(value: &EnvironmentValue, secret: impl Fn(&Name, Encodin
 /// Whether another value of a variable installs the dependencies again.
 pub(crate) fn affects_installation(variable: &str) -> bool {
     INSTALLER_PREFIXES.iter().any(|prefix| variable.to_ascii_uppercase().starts_with(prefix))
+}
+
+/// Gives each database a URL that settings can parse, and that leads nowhere.
+fn add_database_urls(variables: &mut Variables, engines: &BTreeMap<&Name, Engine>) {
+    for (name, engine) in engines {
+        let url = match engine {
+            Engine::Postgres => format!("postgresql://build:build@{NO_SERVICE}/build"),
+            Engine::Valkey => format!("redis://{NO_SERVICE}"),
+        };
+        for value in variables.values_mut() {
+            if let EnvironmentValue::Text(text) = value {
+                *text = text.replace(&format!("${{database.{name}}}"), &url);
+            }
+        }
+        variables.entry(engine.variable().to_owned()).or_insert(EnvironmentValue::Text(url));
+    }
 }
 
 fn common_variables(spec: &Spec) -> Variables {

@@ -31,6 +31,8 @@ pub enum ServerBuildError {
     Install(Box<ServerBuildError>),
     #[error("cannot install {packages}: {error}")]
     Packages { packages: String, error: CondaError },
+    #[error("cannot install {title}\n{output}")]
+    Programs { title: String, output: String },
     #[error("its plan cannot be read; is this `regrow` newer than the agent?")]
     BadPlan,
     #[error("{0}")]

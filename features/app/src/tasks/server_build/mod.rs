@@ -14,6 +14,7 @@ mod error;
 pub(crate) mod log;
 pub(crate) mod order;
 mod packages;
+pub mod programs;
 pub(crate) mod queue;
 pub(crate) mod stages;
 mod step;

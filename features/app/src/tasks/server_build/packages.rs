@@ -25,7 +25,7 @@ use std::path::{Path, PathBuf};
 const PROGRAM_FOLDERS: [&str; 3] = ["/usr/local/bin", "/usr/bin", "/usr/sbin"];
 /// The variables of the agent that the installer gets.
 const PROXY_VARIABLES: [&str; 5] = ["https_proxy", "HTTPS_PROXY", "http_proxy", "no_proxy", "NO_PROXY"];
-const INSTALLER: &str = "./micromamba";
+pub(super) const INSTALLER: &str = "./micromamba";
 
 pub(super) struct PackageInstaller<'a> {
     context: &'a Context,
@@ -157,20 +157,7 @@ impl<'a> PackageInstaller<'a> {
     ) -> Result<Result<(), CondaError>, ServerBuildError> {
         let words =
             self.channel.install_command(INSTALLER, kind.mount_point(), specs).ok_or(ServerBuildError::BadPlan)?;
-        // A mirror can be on a node.
-        let mirror_port = self.order.mirror.as_ref().and(self.channel.port());
-        let firewall =
-            Firewall { node_ports: mirror_port.map(Ports::only).into_iter().collect(), ..Firewall::default() };
-        let limits = BuildSandbox { memory_bytes: build_memory_bytes(Some(u64::MAX)), is_installer: true };
-        let runner = StepRunner {
-            agent: &self.context.agent,
-            log: self.log,
-            sandbox: step::sandbox(self.app, workspace, firewall, limits),
-            variables: PROXY_VARIABLES
-                .iter()
-                .filter_map(|name| Some((name.to_string(), std::env::var(name).ok()?)))
-                .collect(),
-        };
+        let runner = installer_steps(self.context, self.log, self.app, workspace, self.order.mirror.as_deref());
         match runner.run("micromamba install", words).await {
             Err(ServerBuildError::Step { output, .. }) => Ok(Err(CondaError::of_output(&output))),
             result => result.map(Ok),
@@ -178,7 +165,24 @@ impl<'a> PackageInstaller<'a> {
     }
 }
 
-fn prepare(workspace: Workspace, installer: &Path, kind: LayerKind) -> io::Result<Workspace> {
+/// Runs commands that may write to the prefix of a workspace.
+pub(super) fn installer_steps<'a>(
+    context: &'a Context,
+    log: &'a BuildLog,
+    app: &Name,
+    workspace: &Workspace,
+    mirror: Option<&str>,
+) -> StepRunner<'a> {
+    // A mirror can be on a node.
+    let mirror_port = mirror.and(Channel::new(mirror).port());
+    let firewall = Firewall { node_ports: mirror_port.map(Ports::only).into_iter().collect(), ..Firewall::default() };
+    let limits = BuildSandbox { memory_bytes: build_memory_bytes(Some(u64::MAX)), is_installer: true };
+    let variables = PROXY_VARIABLES.iter().filter_map(|name| Some((name.to_string(), std::env::var(name).ok()?)));
+    let sandbox = step::sandbox(app, workspace, firewall, limits);
+    StepRunner { agent: &context.agent, log, sandbox, variables: variables.collect() }
+}
+
+pub(super) fn prepare(workspace: Workspace, installer: &Path, kind: LayerKind) -> io::Result<Workspace> {
     fs::copy(installer, workspace.source().join(INSTALLER))?;
     let prefix = prefix_in(&workspace);
     fs::create_dir(&prefix)?;
@@ -188,7 +192,7 @@ fn prepare(workspace: Workspace, installer: &Path, kind: LayerKind) -> io::Resul
     Ok(workspace)
 }
 
-fn prefix_in(workspace: &Workspace) -> PathBuf {
+pub(super) fn prefix_in(workspace: &Workspace) -> PathBuf {
     workspace.folder.join("prefix")
 }
 

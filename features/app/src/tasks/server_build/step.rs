@@ -31,8 +31,8 @@ pub(super) struct StepRunner<'a> {
 }
 
 pub(super) fn sandbox(app: &Name, workspace: &Workspace, firewall: Firewall, build: BuildSandbox) -> Sandbox {
-    let app =
-        AppSandbox { name: app.clone(), folder: workspace.folder.display().to_string(), is_database: false, firewall };
+    let folder = workspace.folder.display().to_string();
+    let app = AppSandbox { name: app.clone(), folder, is_database: false, is_managed: false, firewall };
     Sandbox { build: Some(build), ..Sandbox::new(&app, &workspace.source().display().to_string()) }
 }
 

@@ -8,6 +8,7 @@ mod boundary;
 mod keys;
 
 use super::deploy::Deploy;
+use crate::features::database;
 use boundary::AppBoundary;
 use regrow_model::app::{Privilege, Privileges, Release};
 use regrow_model::{Kind, Ref};
@@ -23,9 +24,14 @@ impl Deploy<'_> {
     pub fn check_privileges(self, release: &Release, allowed: &Privileges) -> Result<(), MissingPrivileges> {
         let boundary = AppBoundary::of(self, release);
         let mut missing = BTreeMap::new();
-        for (object, released) in release.all() {
+        for (object, released) in release.all().filter(|(object, _)| !database::is_part(release, object)) {
             for (privilege, key) in keys::privileged(&boundary, object, &released.definition) {
                 missing.entry(privilege).or_insert_with(|| (object.clone(), key));
+            }
+        }
+        for object in release.objects.keys().filter(|object| database::is_part(release, object)) {
+            if !boundary.may_define(object) {
+                missing.insert(Privilege::OtherApps, (object.clone(), "its name, which is not the app's own"));
             }
         }
         missing.retain(|privilege, _| !allowed.contains(privilege));

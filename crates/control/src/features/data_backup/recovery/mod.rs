@@ -13,8 +13,10 @@ use super::restore::newest_usable;
 use super::slot;
 use crate::features::data;
 use regrow_model::backup::{BackupCatalog, BackupPlace, ClusterBackups};
+use regrow_model::database::DatabaseRecord;
 use regrow_model::key::{Change, Record};
 use regrow_model::observed::Data;
+use regrow_model::spec::Engine;
 use regrow_model::{Key, View};
 use std::collections::BTreeSet;
 
@@ -30,6 +32,19 @@ pub fn changes(mut view: View, keys: Vec<Key>, cluster: &ClusterSummary, locatio
     let waiting = BTreeSet::from_iter(restorable.flat_map(|slot| slot.users(&view)));
     for (id, data) in data::all(&view).filter(|(id, _)| waiting.contains(id)) {
         changes.push(Change::Put(Record::Data(id.clone(), Data { awaits_restore: true, ..Data::clone(data) })));
+    }
+    changes.extend(lost_databases(&view));
+    changes
+}
+
+/// The instances of a PostgreSQL start empty, and then get their data from its archive.
+fn lost_databases(view: &View) -> Vec<Change> {
+    let mut changes = Vec::new();
+    for (name, record) in view.databases.iter().filter(|(_, record)| record.engine == Engine::Postgres) {
+        let lost = DatabaseRecord { is_lost: true, ..DatabaseRecord::clone(record) };
+        changes.push(Change::Put(Record::Database(name.clone(), Box::new(lost))));
+        let slots = view.data.keys().filter(|id| id.group == *name);
+        changes.extend(slots.cloned().map(Key::Data).map(Change::Delete));
     }
     changes
 }
@@ -95,6 +110,7 @@ fn is_of_old_machines(key: &Key) -> bool {
         | Key::Commit(..)
         | Key::Data(_)
         | Key::DataBackup(_)
+        | Key::Database(_)
         | Key::DefaultNetwork
         | Key::Deploy(_)
         | Key::DesiredDeploy(_)

@@ -8,6 +8,7 @@ use super::{pins, target};
 use crate::features::data::listing::DataUse;
 use crate::features::{data, release_files};
 use regrow_model::backup::{BackupContent, DataBackup, Integrity, RestorePart, short_id};
+use regrow_model::database::archive_group;
 use regrow_model::primary::Primary;
 use regrow_model::{Digest, InstanceId, Kind, Name, Ref, View};
 use serde::{Deserialize, Serialize};
@@ -73,6 +74,12 @@ pub fn plan(view: &View, request: &RestoreRequest) -> Result<RestorePlan, Backup
         lost: BTreeMap::new(),
         warnings: Vec::new(),
     };
+    if let Some(database) = leave_out_archives(view, request, &mut slots) {
+        if slots.is_empty() {
+            return Err(BackupError::OnlyDatabase(database));
+        }
+        plan.warnings.push(format!("the database {database} stays as it is; `regrow db restore` restores it"));
+    }
     for slot in &slots {
         let backups =
             original.as_ref().map_or_else(|| candidates(view, slot), |original| original.candidates(view, slot));
@@ -98,6 +105,17 @@ pub fn plan(view: &View, request: &RestoreRequest) -> Result<RestorePlan, Backup
     plan.warnings.extend(data_left_behind(view, &plan));
     plan.warnings.extend(replicated_data(view, &plan));
     Ok(plan)
+}
+
+/// An older archive would not change its database, and would lack the newest backups. Returns one such database.
+fn leave_out_archives(view: &View, request: &RestoreRequest, slots: &mut Vec<DataSlot>) -> Option<Name> {
+    if request.lost || request.selection.group.is_some() {
+        return None;
+    }
+    let database_of = |slot: &DataSlot| view.databases.keys().find(|name| archive_group(name) == slot.id.group);
+    let first = slots.iter().find_map(database_of).cloned();
+    slots.retain(|slot| database_of(slot).is_none());
+    first
 }
 
 /// A warning for each group with a primary, in which one copy of the data replaces the others.

@@ -1,0 +1,212 @@
+//! The databases that Regrow runs for apps. Design: `docs/design/0080-databases.md`.
+
+use crate::spec::{Database, Engine};
+use crate::{Digest, InstanceId, Name, Time};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The PostgreSQL database of an app, and the role that owns all in it.
+pub const APP_ROLE: &str = "app";
+/// The hidden command of Regrow's binary that runs in the sandbox of a database.
+pub const MANAGER_COMMAND: &str = "database-manager";
+/// The variables of a database's groups.
+pub mod variable {
+    /// Its full name.
+    pub const NAME: &str = "REGROW_DATABASE";
+    /// The secret that all its passwords and keys are derived from.
+    pub const KEY: &str = "REGROW_DATABASE_KEY";
+    /// The folder with the data of the instance.
+    pub const DATA: &str = "REGROW_DATABASE_DATA";
+}
+
+/// A database in the settings of a release.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AppDatabase {
+    /// The full name of its record, and of the group and the service of its instances.
+    pub name: Name,
+    /// The entry of the spec, or the flags of `regrow db add`.
+    pub declared: Database,
+    /// Where it was declared.
+    pub origin: DatabaseOrigin,
+    /// The number of its instances.
+    pub size: u32,
+    /// The variable that gets its URL.
+    pub variable: Option<String>,
+    /// The number of the login in that URL, from 1. Each rotation makes a new login.
+    pub login: u32,
+    /// The first of its [`DatabasePorts`]; `None` until it has a record.
+    pub port: Option<u16>,
+    /// The major versions in its `runtime`. There are two from an upgrade on.
+    pub versions: BTreeSet<u32>,
+    /// The tree with its programs; `None` until they are installed.
+    pub runtime: Option<Digest>,
+}
+
+/// The place where a database was declared.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum DatabaseOrigin {
+    /// `databases` in the app's spec. It is removed with that entry.
+    Spec,
+    /// `regrow db add` or `regrow deploy --db`. It stays until `regrow db rm`.
+    Command,
+}
+
+/// A command's change of one database.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum DatabaseChange {
+    /// Add it, or give it these values.
+    Declare(Database),
+    /// Add it, unless the app has it.
+    Require(Engine),
+    /// Stop it. Its data stays.
+    Remove,
+    /// Give the app a new login.
+    Rotate,
+    /// Install the newest minor release of its version, and of this further one.
+    Install(Option<u32>),
+}
+
+/// A database as long as it has data, also without its app: `/regrow/observed/database/<name>`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DatabaseRecord {
+    /// The name of its app's records.
+    pub app: Name,
+    /// Its program.
+    pub engine: Engine,
+    /// The first of its [`DatabasePorts`]. No other database has them.
+    pub port: u16,
+    /// The number of its newest login.
+    pub login: u32,
+    /// It belongs to a preview, so it has no backups and is forgotten with its app.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_temporary: bool,
+    /// The major version of its data. `None`: it has never had data, so it may start empty.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub version: Option<u32>,
+    /// Its instances were lost with their cluster, and its keys in the store are still theirs.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_lost: bool,
+    /// Its last known primary.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub primary: Option<InstanceId>,
+    /// How often another instance has become the primary, by a failover or a switchover.
+    #[serde(default)]
+    pub primary_changes: u32,
+    /// The last figures from its instances.
+    #[serde(default)]
+    pub report: DatabaseReport,
+}
+
+/// The figures and the problems of a database.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct DatabaseReport {
+    /// The size of its data on the primary.
+    pub size_bytes: Option<u64>,
+    /// How far each connected replica is behind the primary.
+    pub lag_bytes: BTreeMap<InstanceId, u64>,
+    /// The end of its oldest backup: the earliest moment that it can return to.
+    pub oldest_backup: Option<Time>,
+    /// The end of its newest backup.
+    pub newest_backup: Option<Time>,
+    /// When a test restore has last succeeded.
+    pub verified: Option<Time>,
+    /// The number of earlier generations of its data that are still on the nodes.
+    pub former_generations: usize,
+    /// One sentence for each.
+    pub problems: BTreeMap<DatabaseProblem, String>,
+}
+
+/// A kind of problem that does not show in the health of the instances.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum DatabaseProblem {
+    /// It has no data, and cannot get any by itself.
+    Founding,
+    /// Its logins or its extensions cannot be created.
+    Setup,
+    /// Its write-ahead log does not reach the archive.
+    Archiving,
+    /// A backup fails, or is late.
+    Backup,
+    /// A test restore fails.
+    Verification,
+}
+
+/// The ports of a database. They are the same on all nodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DatabasePorts {
+    /// PostgreSQL's or Valkey's.
+    pub server: u16,
+    /// Patroni's API, or Sentinel.
+    pub failover: u16,
+    /// pgBackRest's server beside each PostgreSQL.
+    pub backup: u16,
+    /// pgBackRest's server in the archive.
+    pub archive: u16,
+}
+
+impl DatabasePorts {
+    /// The number of ports of one database.
+    pub const COUNT: u16 = 4;
+
+    /// Those from `first` on.
+    pub fn starting_at(first: u16) -> DatabasePorts {
+        DatabasePorts { server: first, failover: first + 1, backup: first + 2, archive: first + 3 }
+    }
+}
+
+impl AppDatabase {
+    /// Its program.
+    pub fn engine(&self) -> Engine {
+        self.declared.engine
+    }
+
+    /// Its URL as the text of a variable.
+    pub fn url(&self) -> String {
+        let password = format!("${{secret.{}}}", login_secret(&self.name, self.login));
+        let host = format!("${{service.{}}}", self.name);
+        match self.engine() {
+            // SQLAlchemy refuses the scheme `postgres`.
+            Engine::Postgres => format!("postgresql://{}:{password}@{host}/{APP_ROLE}", login_role(self.login)),
+            // Older clients cannot send the name of a user.
+            Engine::Valkey => format!("redis://:{password}@{host}"),
+        }
+    }
+
+    /// The stored secrets that it and its app run with.
+    pub fn secrets(&self) -> [Name; 2] {
+        [key_secret(&self.name), login_secret(&self.name, self.login)]
+    }
+}
+
+/// The group that keeps the backups and the write-ahead log of a PostgreSQL.
+pub fn archive_group(database: &Name) -> Name {
+    derived_name(database, "archive")
+}
+
+/// The job that moves the primary of a database.
+pub fn switchover_job(database: &Name) -> Name {
+    derived_name(database, "switchover")
+}
+
+/// The stored secret for [`variable::KEY`].
+pub fn key_secret(database: &Name) -> Name {
+    derived_name(database, "internal-key")
+}
+
+/// The stored secret with the password of a login.
+pub fn login_secret(database: &Name, login: u32) -> Name {
+    derived_name(database, &format!("login-{login}"))
+}
+
+/// The role of a login in PostgreSQL.
+pub fn login_role(login: u32) -> String {
+    format!("{APP_ROLE}_{login}")
+}
+
+fn derived_name(database: &Name, suffix: &str) -> Name {
+    Name::shortened(&format!("{database}-{suffix}")).expect("both parts have only the characters of names")
+}

@@ -1,0 +1,138 @@
+//! The database that a command is for, and the manager that runs beside one of its instances.
+
+use regrow_app::api::NewChange;
+use regrow_app::cli::change_settings;
+use regrow_client::connection::Client;
+use regrow_client::exit::{Code, Failure};
+use regrow_client::target::Target;
+use regrow_control::features::app::DeployDetails;
+use regrow_control::features::database::DatabaseStatus;
+use regrow_control::features::group::one_off::Request;
+use regrow_model::database::{DatabaseChange, MANAGER_COMMAND};
+use regrow_model::sandbox::MANAGER_PROGRAM;
+use regrow_model::spec::Engine;
+use regrow_model::{InstanceId, Name};
+use regrow_shell::cli::run_in;
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+/// The checks of a service need a moment to find a new primary.
+const PRIMARY_TIME_MAX: Duration = Duration::from_secs(60);
+const POLL_PERIOD: Duration = Duration::from_millis(250);
+
+pub(super) struct Chosen<'a> {
+    target: &'a Target,
+    client: &'a Client,
+    app: &'a DeployDetails,
+    pub(super) status: DatabaseStatus,
+}
+
+/// One command of the manager.
+#[derive(Default)]
+pub(super) struct Call {
+    pub(super) arguments: Vec<String>,
+    pub(super) environment: BTreeMap<String, String>,
+    /// It gets a terminal if there is one.
+    pub(super) is_interactive: bool,
+}
+
+impl Call {
+    pub(super) fn of(arguments: &[&str]) -> Call {
+        Call { arguments: arguments.iter().map(ToString::to_string).collect(), ..Call::default() }
+    }
+}
+
+impl<'a> Chosen<'a> {
+    pub(super) fn of(
+        target: &'a Target,
+        client: &'a Client,
+        app: &'a DeployDetails,
+        name: Option<&Name>,
+    ) -> Result<Chosen<'a>, Failure> {
+        Ok(Chosen { target, client, app, status: find(app, name)?.clone() })
+    }
+
+    pub(super) fn require_postgres(&self) -> Result<(), Failure> {
+        match self.status.engine {
+            Engine::Postgres => Ok(()),
+            Engine::Valkey => Err(Failure::usage(format!(
+                "only PostgreSQL has this command; for Valkey, see `regrow backup restore {}`",
+                self.status.group
+            ))),
+        }
+    }
+
+    pub(super) fn primary(&self) -> Result<&InstanceId, Failure> {
+        let none = || Failure::failed(format!("{} has no primary: see `regrow status`", self.status.group));
+        self.status.primary.as_ref().ok_or_else(none)
+    }
+
+    /// Makes a release with a change of this database, and follows it.
+    pub(super) async fn change(&self, change: DatabaseChange, json: bool) -> Result<(), Failure> {
+        release(self.client, self.app, &self.status.name, change, json).await
+    }
+
+    /// Returns the manager's exit code. It has printed the reason of a failure.
+    pub(super) async fn exit_code_of(&self, call: Call) -> Result<u8, Failure> {
+        let status = &self.status;
+        let primary = status.primary.as_ref().filter(|primary| status.reachable.contains(primary));
+        let unreachable = || Failure::new(Code::Unreachable, format!("no node of {} responds", status.group));
+        let instance = primary.or(status.reachable.first()).ok_or_else(unreachable)?;
+        let mut command = vec![MANAGER_PROGRAM.to_owned(), MANAGER_COMMAND.to_owned()];
+        command.extend(call.arguments);
+        let request = Request { command, slot: Some(instance.slot), directory: None, environment: call.environment };
+        run_in(self.target, &status.group, request, call.is_interactive).await
+    }
+
+    /// Ends this program if the manager fails.
+    pub(super) async fn call(&self, call: Call) -> Result<(), Failure> {
+        match self.exit_code_of(call).await? {
+            0 => Ok(()),
+            code => std::process::exit(code.into()),
+        }
+    }
+
+    /// Reads the status again until it has a primary and `is_wanted` holds.
+    pub(super) async fn wait_for(&mut self, is_wanted: impl Fn(&DatabaseStatus) -> bool) -> Result<(), Failure> {
+        let start = Instant::now();
+        while start.elapsed() < PRIMARY_TIME_MAX {
+            let app: DeployDetails = self.client.get(&format!("/api/deploys/{}", self.app.status.name)).await?;
+            self.status = find(&app, Some(&self.status.name))?.clone();
+            if self.status.primary.is_some() && is_wanted(&self.status) {
+                return Ok(());
+            }
+            tokio::time::sleep(POLL_PERIOD).await;
+        }
+        Err(Failure::new(Code::TimedOut, format!("{} does not serve yet: see `regrow status`", self.status.group)))
+    }
+}
+
+/// Makes a release with a change of one database, and follows it.
+pub(super) async fn release(
+    client: &Client,
+    app: &DeployDetails,
+    name: &Name,
+    change: DatabaseChange,
+    json: bool,
+) -> Result<(), Failure> {
+    let change = NewChange { change_databases: [(name.clone(), change)].into(), ..NewChange::default() };
+    change_settings(client, app, change, json).await
+}
+
+fn find<'a>(app: &'a DeployDetails, name: Option<&Name>) -> Result<&'a DatabaseStatus, Failure> {
+    let all = &app.managed_databases;
+    let app = app.status.shown_name();
+    if all.is_empty() {
+        return Err(Failure::new(Code::NotFound, format!("{app} has no database: `regrow db add postgres` adds one")));
+    }
+    let names = Vec::from_iter(all.iter().map(|database| database.name.as_str())).join(", ");
+    if let Some(name) = name {
+        let named = all.iter().find(|database| database.name == *name || database.group == *name);
+        return named.ok_or_else(|| Failure::new(Code::NotFound, format!("{app} has no database {name}, but {names}")));
+    }
+    let is_candidate = |database: &&DatabaseStatus| all.len() == 1 || database.engine == Engine::Postgres;
+    match Vec::from_iter(all.iter().filter(is_candidate))[..] {
+        [only] => Ok(only),
+        _ => Err(Failure::usage(format!("name one of the databases of {app}: {names}"))),
+    }
+}

@@ -1,0 +1,266 @@
+//! The commands that a manager carries out beside an instance.
+
+use super::chosen::{Call, Chosen};
+use super::{Consent, DatabaseChoice};
+use crate::manager::SOURCE_VARIABLE;
+use clap::Args;
+use regrow_backup::cli::parse_time;
+use regrow_client::exit::{Failure, print};
+use regrow_model::spec::Engine;
+use regrow_model::{InstanceId, Name, Time};
+use regrow_node::clock::now;
+use regrow_sys::error::reason;
+use std::fs::File;
+use std::io::IsTerminal;
+use std::path::{Path, PathBuf};
+
+const WAY_BACK: &str = "The present data stays on the nodes, and `regrow db undo` returns to it.";
+
+/// Open psql or valkey-cli on the primary
+///
+/// It has the permissions of the app. The exit code is that of the client.
+///
+/// Examples:
+///   regrow db shell
+///   regrow db shell -- -c 'select count(*) from orders'
+///   regrow db shell cache -- dbsize
+#[derive(Args)]
+#[command(verbatim_doc_comment)]
+pub(super) struct Shell {
+    #[command(flatten)]
+    pub(super) database: DatabaseChoice,
+    /// Connect as the superuser
+    #[arg(long)]
+    admin: bool,
+    /// Arguments for the client
+    #[arg(last = true)]
+    arguments: Vec<String>,
+}
+
+/// Write a dump to standard output
+///
+/// PostgreSQL's is in the format of `pg_dump -Fc`, and Valkey's is an RDB file.
+///
+/// Examples:
+///   regrow db export >shop.dump
+///   regrow db export | regrow db import - --app staging-shop --yes
+#[derive(Args)]
+#[command(verbatim_doc_comment)]
+pub(super) struct Export {
+    #[command(flatten)]
+    pub(super) database: DatabaseChoice,
+}
+
+/// Replace the data with a dump, or with that of another server
+///
+/// PostgreSQL takes what pg_dump writes, as SQL or with -Fc or -Ft, also with gzip. The app becomes the owner of
+/// all of it. The present data serves until the dump is loaded, and stays if that fails.
+/// An empty Valkey takes the keys of a running Redis or Valkey.
+///
+/// Examples:
+///   regrow db import shop.dump
+///   regrow db import --from-env OLD_DATABASE_URL
+///   regrow db import --from-env OLD_REDIS_URL --into cache
+#[derive(Args)]
+#[command(verbatim_doc_comment)]
+pub(super) struct Import {
+    /// The dump, or `-` for standard input
+    #[arg(required_unless_present = "from_env")]
+    file: Option<PathBuf>,
+    /// Read the server whose URL is in this variable of your shell. The nodes must reach it
+    #[arg(long, value_name = "VARIABLE", conflicts_with = "file")]
+    from_env: Option<String>,
+    /// The database. Default: the app's only one, or its only PostgreSQL
+    #[arg(long, value_name = "NAME")]
+    pub(super) into: Option<Name>,
+    #[command(flatten)]
+    consent: Consent,
+}
+
+/// Return a PostgreSQL to an earlier moment
+///
+/// The present data serves until the earlier data is ready. `regrow db ls` shows how far the backups reach back.
+///
+/// Examples:
+///   regrow db restore --at 10m
+///   regrow db restore --at "2026-12-23 07:00"
+#[derive(Args)]
+#[command(verbatim_doc_comment, group = clap::ArgGroup::new("moment").required(true))]
+pub(super) struct Restore {
+    #[command(flatten)]
+    pub(super) database: DatabaseChoice,
+    /// A time, or an age such as 2h
+    #[arg(long, value_name = "TIME", group = "moment")]
+    at: Option<String>,
+    /// To the last commit in the archive
+    #[arg(long, group = "moment")]
+    latest: bool,
+    /// To an empty database
+    #[arg(long, group = "moment")]
+    empty: bool,
+    #[command(flatten)]
+    consent: Consent,
+}
+
+/// Return to the data from before the last restore, import or upgrade
+///
+/// The later data stays on the nodes too, so a second `undo` returns to it.
+///
+/// Examples:
+///   regrow db undo
+#[derive(Args)]
+#[command(verbatim_doc_comment)]
+pub(super) struct Undo {
+    #[command(flatten)]
+    pub(super) database: DatabaseChoice,
+    #[command(flatten)]
+    consent: Consent,
+}
+
+/// Delete the data that the nodes keep for `undo`
+///
+/// Examples:
+///   regrow db prune
+#[derive(Args)]
+#[command(verbatim_doc_comment)]
+pub(super) struct Prune {
+    #[command(flatten)]
+    pub(super) database: DatabaseChoice,
+    #[command(flatten)]
+    consent: Consent,
+}
+
+/// Make a replica the primary
+///
+/// No commit is lost. The app's connections are closed, and new ones wait for a few seconds.
+///
+/// Examples:
+///   regrow db switchover
+///   regrow db switchover --to shop-db-2
+#[derive(Args)]
+#[command(verbatim_doc_comment)]
+pub(super) struct Switchover {
+    #[command(flatten)]
+    pub(super) database: DatabaseChoice,
+    /// Prefer this replica of a PostgreSQL
+    #[arg(long, value_name = "INSTANCE")]
+    to: Option<InstanceId>,
+}
+
+impl Shell {
+    pub(super) async fn run(&self, database: Chosen<'_>) -> Result<(), Failure> {
+        let mut call = Call { is_interactive: true, ..Call::of(&["shell"]) };
+        call.arguments.extend(self.admin.then(|| "--admin".to_owned()));
+        call.arguments.push("--".to_owned());
+        call.arguments.extend(self.arguments.iter().cloned());
+        database.call(call).await
+    }
+}
+
+impl Export {
+    pub(super) async fn run(&self, database: Chosen<'_>) -> Result<(), Failure> {
+        if std::io::stdout().is_terminal() {
+            return Err(Failure::usage("a dump is not text: add `>FILE`"));
+        }
+        database.call(Call::of(&["export"])).await
+    }
+}
+
+impl Import {
+    pub(super) async fn run(&self, database: Chosen<'_>) -> Result<(), Failure> {
+        let mut call = Call::of(&["import"]);
+        if let Some(variable) = &self.from_env {
+            let unset = |_| Failure::usage("--from-env needs the name of a variable that is set and exported");
+            call.environment.insert(SOURCE_VARIABLE.to_owned(), std::env::var(variable).map_err(unset)?);
+        }
+        let dump = self.file.as_deref().filter(|path| *path != Path::new("-")).map(open_dump).transpose()?;
+        let group = database.status.group.clone();
+        if database.status.engine == Engine::Postgres {
+            self.consent.ask(&format!("This replaces all data of {group}. {WAY_BACK}"))?;
+        }
+        if let Some(file) = dump {
+            rustix::stdio::dup2_stdin(file)
+                .map_err(|error| Failure::failed(format!("cannot read the dump: {error}")))?;
+        }
+        switch(database, call, &format!("{group} serves the imported data.")).await
+    }
+}
+
+impl Restore {
+    pub(super) async fn run(&self, database: Chosen<'_>) -> Result<(), Failure> {
+        database.require_postgres()?;
+        let (call, data) = match self.at.as_deref().map(past_time).transpose()? {
+            Some(at) => (Call::of(&["restore", "--at", &at.0.to_string()]), format!("the data of {}", at.utc())),
+            None if self.latest => (Call::of(&["restore"]), "the newest data of its archive".to_owned()),
+            None => (Call::of(&["empty"]), "an empty database".to_owned()),
+        };
+        let group = database.status.group.clone();
+        self.consent.ask(&format!("This replaces all data of {group} with {data}. {WAY_BACK}"))?;
+        switch(database, call, &format!("{group} serves {data}.")).await
+    }
+}
+
+impl Undo {
+    pub(super) async fn run(&self, database: Chosen<'_>) -> Result<(), Failure> {
+        database.require_postgres()?;
+        let group = database.status.group.clone();
+        let loss = "The app will not see the commits since then.";
+        self.consent.ask(&format!("This returns {group} to its data from before the last switch. {loss}"))?;
+        switch(database, Call::of(&["undo"]), &format!("{group} serves its earlier data.")).await
+    }
+}
+
+impl Prune {
+    pub(super) async fn run(&self, database: Chosen<'_>) -> Result<(), Failure> {
+        database.require_postgres()?;
+        let group = &database.status.group;
+        self.consent.ask(&format!("This deletes the earlier data of {group}, so `regrow db undo` has no way back."))?;
+        database.call(Call::of(&["prune"])).await?;
+        print(&format!("The nodes now delete the earlier data of {group}. Its backups stay.\n"))
+    }
+}
+
+impl Switchover {
+    pub(super) async fn run(&self, mut database: Chosen<'_>) -> Result<(), Failure> {
+        let old = database.primary()?.clone();
+        let is_replica = |instance: &InstanceId| *instance != old && database.status.reachable.contains(instance);
+        if !database.status.reachable.iter().any(is_replica) {
+            return Err(Failure::usage(format!("{} has no replica that responds", old.group)));
+        }
+        let mut call = Call::of(&["switchover", "--from", &old.to_string()]);
+        match &self.to {
+            Some(new) if is_replica(new) => call.arguments.extend(["--prefer".to_owned(), new.to_string()]),
+            Some(new) => return Err(Failure::usage(format!("{new} is not a replica of {old} that responds"))),
+            None => {}
+        }
+        database.call(call).await?;
+        database.wait_for(|status| status.primary.as_ref() != Some(&old)).await
+    }
+}
+
+/// Runs a command that gives the database other data.
+async fn switch(mut database: Chosen<'_>, call: Call, result: &str) -> Result<(), Failure> {
+    database.call(call).await?;
+    database.wait_for(|_| true).await?;
+    print(&format!("{result}\n"))
+}
+
+fn open_dump(path: &Path) -> Result<File, Failure> {
+    // It may have a password, so no message repeats it.
+    if path.to_string_lossy().contains("://") {
+        return Err(Failure::usage("put a URL into a variable, and name that with --from-env"));
+    }
+    if path.is_dir() {
+        let advice = "a dump of `pg_dump -Fd` becomes one file with `pg_restore --file shop.sql FOLDER`";
+        return Err(Failure::usage(format!("{} is a folder; {advice}", path.display())));
+    }
+    File::open(path).map_err(|error| Failure::usage(format!("cannot read {}: {}", path.display(), reason(&error))))
+}
+
+fn past_time(text: &str) -> Result<Time, Failure> {
+    let time = parse_time(text)?;
+    if time > now() {
+        return Err(Failure::usage(format!("{} is in the future; nothing was changed", time.utc())));
+    }
+    Ok(time)
+}

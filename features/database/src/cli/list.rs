@@ -1,0 +1,46 @@
+use clap::Args;
+use regrow_client::exit::{Failure, plain, print, print_json};
+use regrow_control::features::app::DeployDetails;
+use regrow_control::features::database::DatabaseStatus;
+use regrow_model::Time;
+use regrow_node::clock::now;
+use regrow_text::counted;
+
+/// List the app's databases with their primaries and backups
+///
+/// Examples:
+///   regrow db ls
+///   regrow db ls --app staging-shop --json
+#[derive(Args)]
+#[command(verbatim_doc_comment)]
+pub(super) struct List {
+    /// Print JSON instead of text
+    #[arg(long)]
+    json: bool,
+}
+
+impl List {
+    pub(super) fn run(&self, app: &DeployDetails) -> Result<(), Failure> {
+        let all = &app.managed_databases;
+        if self.json {
+            return print_json(all);
+        }
+        if all.is_empty() {
+            return print(&format!(
+                "{} has no database. `regrow db add postgres` adds one.\n",
+                app.status.shown_name()
+            ));
+        }
+        print(&String::from_iter(all.iter().map(|database| described(database, now()))))
+    }
+}
+
+fn described(database: &DatabaseStatus, now: Time) -> String {
+    let instances = counted(database.size as usize, "instance");
+    let variable = database.variable.as_ref().map(|variable| format!("; the app has it as {variable}"));
+    let mut details = vec![format!("{instances}{}", variable.unwrap_or_default())];
+    details.extend(database.backup_summary(now));
+    details.extend(database.report.problems.values().map(|problem| format!("problem: {}", plain(problem))));
+    details.extend(database.notes.iter().cloned());
+    format!("{}: {}\n  {}\n", database.name, database.summary(), details.join("\n  "))
+}

@@ -1,0 +1,95 @@
+mod chosen;
+mod data;
+mod list;
+mod settings;
+mod upgrade;
+
+use chosen::Chosen;
+use clap::{Args, Subcommand};
+use regrow_app::cli::AppChoice;
+use regrow_client::confirm::{can_ask, confirm};
+use regrow_client::exit::{Code, Failure};
+use regrow_client::target::Target;
+use regrow_model::Name;
+
+/// Add the app's databases, open them, and restore them
+///
+/// Regrow installs PostgreSQL or Valkey, and gives the app DATABASE_URL or REDIS_URL.
+///
+/// Examples:
+///   regrow db add postgres
+///   regrow db import shop.dump
+///   regrow db restore --at 10m
+#[derive(Args)]
+#[command(verbatim_doc_comment)]
+pub struct Db {
+    #[command(flatten)]
+    app: AppChoice,
+    #[command(subcommand)]
+    verb: Verb,
+}
+
+#[derive(Subcommand)]
+enum Verb {
+    Ls(list::List),
+    Add(settings::Add),
+    Rm(settings::Remove),
+    Shell(data::Shell),
+    Export(data::Export),
+    Import(data::Import),
+    Restore(data::Restore),
+    Undo(data::Undo),
+    Prune(data::Prune),
+    Switchover(data::Switchover),
+    Rotate(settings::Rotate),
+    Upgrade(upgrade::Upgrade),
+}
+
+#[derive(Args)]
+struct DatabaseChoice {
+    /// The database. Default: the app's only one, or its only PostgreSQL
+    name: Option<Name>,
+}
+
+#[derive(Args)]
+struct Consent {
+    /// Do not ask
+    #[arg(long, short)]
+    yes: bool,
+}
+
+impl Db {
+    /// Runs the command.
+    pub async fn run(self, target: &Target) -> Result<(), Failure> {
+        let client = target.client()?;
+        let app = self.app.find(&client).await?;
+        let choose = |name: &Option<Name>| Chosen::of(target, &client, &app, name.as_ref());
+        match &self.verb {
+            Verb::Ls(list) => list.run(&app),
+            Verb::Add(add) => add.run(&client, &app).await,
+            Verb::Rm(remove) => remove.run(choose(&Some(remove.name.clone()))?).await,
+            Verb::Shell(shell) => shell.run(choose(&shell.database.name)?).await,
+            Verb::Export(export) => export.run(choose(&export.database.name)?).await,
+            Verb::Import(import) => import.run(choose(&import.into)?).await,
+            Verb::Restore(restore) => restore.run(choose(&restore.database.name)?).await,
+            Verb::Undo(undo) => undo.run(choose(&undo.database.name)?).await,
+            Verb::Prune(prune) => prune.run(choose(&prune.database.name)?).await,
+            Verb::Switchover(switchover) => switchover.run(choose(&switchover.database.name)?).await,
+            Verb::Rotate(rotate) => rotate.run(choose(&rotate.database.name)?).await,
+            Verb::Upgrade(upgrade) => upgrade.run(choose(&upgrade.database.name)?).await,
+        }
+    }
+}
+
+impl Consent {
+    /// `consequence`: whole sentences.
+    fn ask(&self, consequence: &str) -> Result<(), Failure> {
+        if self.yes {
+            return Ok(());
+        }
+        if !can_ask() {
+            return Err(Failure::new(Code::Refused, format!("{consequence}\n  nothing was changed: add --yes")));
+        }
+        confirm(&format!("{consequence}\nGo on?"))
+    }
+}

@@ -1,0 +1,61 @@
+use super::chosen::{Call, Chosen};
+use super::{Consent, DatabaseChoice};
+use clap::Args;
+use regrow_client::exit::{Failure, print, say};
+use regrow_model::database::{DatabaseChange, DatabaseOrigin};
+
+/// Install the newest minor release, or convert to a newer major version
+///
+/// For a minor release, the replicas are replaced first, and one of them takes over.
+/// For a major version, PostgreSQL stops while a copy of its data is converted. If that fails, the old
+/// version starts again. Afterwards, `regrow db undo` returns to it.
+///
+/// Examples:
+///   regrow db upgrade
+///   regrow db upgrade --to 17
+#[derive(Args)]
+#[command(verbatim_doc_comment)]
+pub(super) struct Upgrade {
+    #[command(flatten)]
+    pub(super) database: DatabaseChoice,
+    /// The new major version
+    #[arg(long, value_name = "N")]
+    to: Option<u32>,
+    /// Only add the programs of this major version, as a restore of data from before an upgrade may need
+    #[arg(long, value_name = "N", conflicts_with = "to")]
+    install: Option<u32>,
+    #[command(flatten)]
+    consent: Consent,
+}
+
+impl Upgrade {
+    pub(super) async fn run(&self, database: Chosen<'_>) -> Result<(), Failure> {
+        if let Some(version) = self.to.or(self.install) {
+            database.status.engine.check_version(version).map_err(Failure::usage)?;
+        }
+        match self.to {
+            Some(version) => self.convert(database, version).await,
+            None => database.change(DatabaseChange::Install(self.install), false).await,
+        }
+    }
+
+    async fn convert(&self, mut database: Chosen<'_>, version: u32) -> Result<(), Failure> {
+        let group = database.status.group.clone();
+        if let Some(has) = database.status.version.filter(|has| *has >= version) {
+            return Err(Failure::usage(format!("{group} has version {has}, and only a newer one can follow")));
+        }
+        database.require_postgres()?;
+        database.primary()?;
+        self.consent.ask(&format!("This stops {group} while a copy of its data is converted to version {version}."))?;
+        if !database.status.installed_versions.contains(&version) {
+            database.change(DatabaseChange::Install(Some(version)), false).await?;
+            database.wait_for(|_| true).await?;
+        }
+        database.call(Call::of(&["upgrade", "--to", &version.to_string()])).await?;
+        database.wait_for(|status| status.version == Some(version)).await?;
+        if database.status.origin == DatabaseOrigin::Spec {
+            say(format!("If the spec names the database's `version`, change it to {version} before the next deploy."));
+        }
+        print(&format!("{group} serves its data with version {version}. `regrow db undo` returns to the old one.\n"))
+    }
+}

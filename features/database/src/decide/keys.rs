@@ -1,0 +1,112 @@
+//! The keys of one database in the store. Its token reaches only these.
+//!
+//! | below `/databases/NAME/` | written by | holds |
+//! |---|---|---|
+//! | `control/settings` | the leader | [`Settings`] |
+//! | `control/history` | an operation | [`History`] |
+//! | `control/operation` | an operation, with a lease | [`Operation`] |
+//! | `control/stopped/INSTANCE` | that instance | the id of the operation for which it has stopped |
+//! | `control/primary` | the primary of a Valkey | its instance |
+//! | `reports/primary`, `reports/archive`, `reports/founding` | the managers | the types of [`super::report`] |
+//! | `patroni/GENERATION/…` | Patroni | its own state |
+
+use super::history::{GenerationId, History, Operation};
+use super::settings::Settings;
+use regrow_model::{InstanceId, Name};
+use std::collections::BTreeMap;
+
+#[derive(Clone, Debug)]
+pub(crate) struct Keys {
+    /// All keys begin with this.
+    pub(crate) prefix: String,
+}
+
+/// The keys below `control/` at one revision.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Control {
+    pub(crate) settings: Option<Settings>,
+    pub(crate) history: Option<History>,
+    pub(crate) operation: Option<Operation>,
+    pub(crate) stopped: BTreeMap<InstanceId, GenerationId>,
+    pub(crate) primary: Option<InstanceId>,
+}
+
+impl Keys {
+    pub(crate) fn of(database: &Name) -> Keys {
+        Keys { prefix: format!("/databases/{database}/") }
+    }
+
+    pub(crate) fn control(&self) -> String {
+        self.below("control/")
+    }
+
+    pub(crate) fn settings(&self) -> String {
+        self.below("control/settings")
+    }
+
+    pub(crate) fn history(&self) -> String {
+        self.below("control/history")
+    }
+
+    pub(crate) fn operation(&self) -> String {
+        self.below("control/operation")
+    }
+
+    pub(crate) fn stopped(&self, instance: &InstanceId) -> String {
+        self.below(&format!("control/stopped/{instance}"))
+    }
+
+    pub(crate) fn primary(&self) -> String {
+        self.below("control/primary")
+    }
+
+    pub(crate) fn primary_report(&self) -> String {
+        self.below("reports/primary")
+    }
+
+    pub(crate) fn archive_report(&self) -> String {
+        self.below("reports/archive")
+    }
+
+    pub(crate) fn founding_report(&self) -> String {
+        self.below("reports/founding")
+    }
+
+    pub(crate) fn patroni_namespace(&self) -> String {
+        self.below("patroni/")
+    }
+
+    /// One of Patroni's own keys, such as `leader`.
+    pub(crate) fn of_patroni(&self, generation: GenerationId, name: &str) -> String {
+        self.below(&format!("patroni/{generation}/{name}"))
+    }
+
+    fn below(&self, path: &str) -> String {
+        format!("{}{path}", self.prefix)
+    }
+}
+
+impl Control {
+    /// Takes one key. An unreadable history must not count as a missing one, so that is an error.
+    pub(crate) fn add(&mut self, keys: &Keys, key: &str, value: &[u8]) -> serde_json::Result<()> {
+        match key.strip_prefix(&keys.control()).unwrap_or_default() {
+            "settings" => self.settings = Some(serde_json::from_slice(value)?),
+            "history" => self.history = Some(serde_json::from_slice(value)?),
+            "operation" => self.operation = Some(serde_json::from_slice(value)?),
+            "primary" => self.primary = Some(serde_json::from_slice(value)?),
+            other => {
+                if let Some(instance) = other.strip_prefix("stopped/").and_then(|name| name.parse().ok()) {
+                    self.stopped.insert(instance, serde_json::from_slice(value)?);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The generation that an instance of PostgreSQL is to run now.
+    pub(crate) fn generation_for(&self, instance: &InstanceId) -> Option<GenerationId> {
+        let is_stopped = self.operation.as_ref().is_some_and(|operation| operation.stops(instance));
+        let history = self.history.as_ref().filter(|history| !history.is_lost && !is_stopped)?;
+        Some(history.current.id)
+    }
+}

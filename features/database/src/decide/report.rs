@@ -1,0 +1,110 @@
+//! What the managers tell the leader, and its sum in the database's record.
+
+use super::history::{GenerationId, History};
+use super::settings::{Archive, Settings};
+use regrow_model::database::{DatabaseProblem, DatabaseReport};
+use regrow_model::limits::truncated_output;
+use regrow_model::{InstanceId, Name, Time};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// Time for the first backup of a generation to begin and to end.
+const FIRST_BACKUP_WITHIN: Duration = Duration::from_secs(3 * 3_600);
+/// One is made each day.
+const BACKUP_AGE_MAX: Duration = Duration::from_secs(30 * 3_600);
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct PrimaryReport {
+    /// The major version of a Valkey. A PostgreSQL has it in its history.
+    pub(crate) version: Option<u32>,
+    pub(crate) size_bytes: Option<u64>,
+    pub(crate) lag_bytes: BTreeMap<InstanceId, u64>,
+    /// Why the logins or the extensions cannot be created.
+    pub(crate) setup_error: Option<String>,
+    /// The write-ahead log that waits for the archive, if it has waited too long.
+    pub(crate) unarchived_bytes: Option<u64>,
+    /// When that was last so. Some of the log may have been dropped until then.
+    pub(crate) archive_stuck_at: Option<Time>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct ArchiveReport {
+    /// The generation that `newest` and the errors are about.
+    pub(crate) generation: Option<GenerationId>,
+    /// The end of the oldest backup of any generation.
+    pub(crate) oldest: Option<Time>,
+    pub(crate) newest: Option<Time>,
+    pub(crate) verified: Option<Time>,
+    pub(crate) backup_error: Option<String>,
+    pub(crate) verification_error: Option<String>,
+}
+
+/// All that the managers of one database have written. A missing key is the default.
+#[derive(Default)]
+pub(crate) struct Reports {
+    pub(crate) history: Option<History>,
+    pub(crate) primary: PrimaryReport,
+    pub(crate) archive: ArchiveReport,
+    /// Why the database gets no first data.
+    pub(crate) founding_error: Option<String>,
+}
+
+impl Reports {
+    /// The major version of the data.
+    pub(crate) fn version(&self) -> Option<u32> {
+        self.history.as_ref().map(|history| history.current.version).or(self.primary.version)
+    }
+
+    /// An app's deployer can write the reports, so their size in the record is limited.
+    pub(crate) fn sum(&self, name: &Name, settings: &Settings, now: Time) -> DatabaseReport {
+        let mut lag_bytes = self.primary.lag_bytes.clone();
+        lag_bytes.retain(|replica, _| settings.members.contains_key(replica));
+        let problems = self.problems(name, settings, now).into_iter();
+        DatabaseReport {
+            size_bytes: self.primary.size_bytes,
+            lag_bytes,
+            oldest_backup: self.archive.oldest,
+            newest_backup: self.archive.newest,
+            verified: self.archive.verified,
+            former_generations: self.history.as_ref().map_or(0, |history| history.former().count()),
+            problems: problems.filter_map(|(kind, text)| Some((kind, one_line(&text?)))).collect(),
+        }
+    }
+
+    fn problems(&self, name: &Name, settings: &Settings, now: Time) -> [(DatabaseProblem, Option<String>); 5] {
+        let has_data = self.history.as_ref().is_some_and(|history| !history.is_lost);
+        let founding = self.founding_error.as_ref().filter(|_| !has_data).map(|why| format!("it has no data: {why}"));
+        let setup =
+            self.primary.setup_error.as_ref().map(|why| format!("cannot create its logins or extensions: {why}"));
+        let archiving = self.primary.unarchived_bytes.map(|bytes| {
+            let waiting = regrow_text::size(bytes);
+            format!("{waiting} of its write-ahead log wait for the archive; see `regrow explain group/{name}-archive`")
+        });
+        let failed = self.archive.backup_error.as_ref().map(|why| format!("cannot back it up: {why}"));
+        let late =
+            self.is_backup_late(settings, now).then(|| format!("its backup is late; see `regrow logs {name}-archive`"));
+        let verification =
+            self.archive.verification_error.as_ref().map(|why| format!("a test restore has failed: {why}"));
+        [
+            (DatabaseProblem::Founding, founding),
+            (DatabaseProblem::Setup, setup),
+            (DatabaseProblem::Archiving, archiving),
+            (DatabaseProblem::Backup, failed.or(late)),
+            (DatabaseProblem::Verification, verification),
+        ]
+    }
+
+    fn is_backup_late(&self, settings: &Settings, now: Time) -> bool {
+        let Some(history) = self.history.as_ref().filter(|_| settings.archive != Archive::None) else { return false };
+        let newest = self.archive.newest.filter(|_| self.archive.generation == Some(history.current.id));
+        let has_had_time = now.since(history.current.since) > FIRST_BACKUP_WITHIN;
+        has_had_time && newest.is_none_or(|newest| now.since(newest) > BACKUP_AGE_MAX)
+    }
+}
+
+fn one_line(text: &str) -> String {
+    truncated_output(&text.replace(char::is_control, " "))
+}

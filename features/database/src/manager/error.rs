@@ -1,0 +1,90 @@
+//! Why a manager cannot do its work.
+
+use crate::decide::dump::DumpError;
+use regrow_model::InstanceId;
+use regrow_sys::error::reason;
+use std::io;
+use std::path::Path;
+use std::process::ExitStatus;
+
+/// No message has a password.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ManagerError {
+    #[error("the variable {0} is missing or wrong: this command is only for the sandbox of a database")]
+    Variable(&'static str),
+    #[error("cannot {action} {object}: {}", reason(error))]
+    Io { action: &'static str, object: String, error: io::Error },
+    #[error("the store: {0}")]
+    Store(#[from] regrow_store::Error),
+    #[error("the agent has not given it the addresses of the store; it needs a control node with `--etcd`")]
+    NoStore,
+    #[error("cannot read the key {key}: {error}")]
+    Unreadable { key: String, error: serde_json::Error },
+    #[error("the leader has not written the database's settings yet")]
+    NoSettings,
+    #[error("{program} has failed: {output}")]
+    Program { program: String, output: String },
+    #[error("{program} has ended with {status}")]
+    Ended { program: &'static str, status: ExitStatus },
+    #[error("{0} has not responded in time")]
+    Timeout(&'static str),
+    #[error("cannot make a certificate: {0}")]
+    Certificate(#[from] rcgen::Error),
+    #[error("cannot read the output of {0}")]
+    Output(&'static str),
+    #[error("the programs of version {0} are not installed: run `regrow db upgrade --install {0}`")]
+    NotInstalled(u32),
+    #[error("only PostgreSQL has this command")]
+    OnlyPostgres,
+    #[error("the database has no primary: see `regrow status`")]
+    NoPrimary,
+    #[error(
+        "the database has switched to the new data, but does not start on it: see `regrow logs` and `regrow db undo`"
+    )]
+    NotServing,
+    #[error("{0} is no longer the primary: try again")]
+    NotPrimary(InstanceId),
+    #[error("no replica has taken over: {0}")]
+    Switchover(String),
+    #[error("{0} is under way: wait for its end")]
+    Busy(String),
+    #[error("the store was out of reach for too long")]
+    LeaseLost,
+    #[error("the disk of this node is nearly full")]
+    DiskFull,
+    #[error("{0} has not stopped; all instances must respond")]
+    NotStopped(InstanceId),
+    #[error("the primary has not shut down cleanly")]
+    UncleanStop,
+    #[error("its data has version {has} already; `regrow db undo` returns to the data from before an upgrade")]
+    NoUpgrade { has: u32 },
+    #[error("the nodes have no earlier data of this database; `regrow db restore --at TIME` uses its backups")]
+    NoWayBack,
+    #[error("this database has no archive that runs")]
+    NoArchive,
+    #[error("the archive has no backup from before that time: `regrow db ls` shows how far it reaches back")]
+    NoBackup,
+    #[error("the archive's write-ahead log has a gap")]
+    Gap,
+    #[error("its instances are empty, and it has had data: use `regrow db import` or `regrow db restore --empty`")]
+    HistoryLost,
+    #[error(transparent)]
+    Dump(#[from] DumpError),
+    #[error("the source is not a URL of this kind of database")]
+    SourceUrl,
+    #[error("Valkey imports only from the URL of a running server")]
+    NeedsUrl,
+    #[error(transparent)]
+    Valkey(#[from] regrow_redis_client::connection::Error),
+    #[error("{0}")]
+    Migration(String),
+    #[error("it is empty and still counts as the primary, so it waits for a replica to take over")]
+    EmptyPrimary,
+    #[error("{0}\n  the database keeps its data")]
+    Unchanged(Box<ManagerError>),
+}
+
+/// For `map_err`.
+pub(crate) fn cannot(action: &'static str, object: impl AsRef<Path>) -> impl FnOnce(io::Error) -> ManagerError {
+    move |error| ManagerError::Io { action, object: object.as_ref().display().to_string(), error }
+}

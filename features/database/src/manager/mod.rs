@@ -1,0 +1,144 @@
+//! The program in the sandbox of a database: Regrow's own binary, with the database's user and token.
+//!
+//! `member` and `archive` are the instances. The other commands run beside them, as `regrow shell` does.
+
+mod context;
+mod error;
+mod postgres;
+mod program;
+mod runtime;
+mod store;
+mod valkey;
+
+use crate::decide::settings::Settings;
+use clap::Parser;
+use context::Manager;
+use error::ManagerError;
+use regrow_client::exit::{Failure, report};
+use regrow_model::spec::Engine;
+use regrow_model::{InstanceId, Time};
+use std::ffi::OsString;
+use std::process::ExitCode;
+
+pub use regrow_model::database::MANAGER_COMMAND as COMMAND;
+
+/// The variable with the URL of the server that `import` reads, so that its password is in no list of processes.
+pub(crate) const SOURCE_VARIABLE: &str = "REGROW_IMPORT_URL";
+
+/// Releases and clients name these commands, so they stay as they are.
+#[derive(Parser)]
+#[command(name = COMMAND, no_binary_name = true)]
+enum Verb {
+    /// Run one instance of the database
+    Member,
+    /// Run the archive of a PostgreSQL
+    Archive,
+    /// Wait until the archive has all commits
+    Flush,
+    /// Make a replica the primary
+    Switchover {
+        /// The primary
+        #[arg(long)]
+        from: InstanceId,
+        /// Choose this replica if it can take over
+        #[arg(long)]
+        prefer: Option<InstanceId>,
+    },
+    /// Run the database's own client
+    Shell {
+        /// As the superuser
+        #[arg(long)]
+        admin: bool,
+        /// For the client
+        #[arg(last = true)]
+        arguments: Vec<String>,
+    },
+    /// Write a dump to standard output
+    Export,
+    /// Replace the data with the dump on standard input, or with that of another server
+    Import,
+    /// Replace the data with that of the archive
+    Restore {
+        /// In milliseconds since 1970. Default: all that the archive has
+        #[arg(long)]
+        at: Option<u64>,
+    },
+    /// Replace the data with an empty database
+    Empty,
+    /// Convert the data to another major version
+    Upgrade {
+        /// Its programs must be installed
+        #[arg(long)]
+        to: u32,
+    },
+    /// Return to the previous generation of the data
+    Undo,
+    /// Delete the earlier generations of the data
+    Prune,
+}
+
+/// The whole program. `words`: the arguments after [`COMMAND`].
+pub fn main(words: impl Iterator<Item = OsString>) -> ExitCode {
+    let verb = Verb::parse_from(words);
+    let result = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
+        Ok(runtime) => {
+            let result = runtime.block_on(run(verb));
+            runtime.shutdown_background();
+            result
+        }
+        Err(error) => Err(error::cannot("start", "the async runtime")(error)),
+    };
+    report(result.map_err(Failure::failed))
+}
+
+async fn run(verb: Verb) -> Result<(), ManagerError> {
+    let manager = Manager::of_environment()?;
+    let settings = match verb {
+        Verb::Member | Verb::Archive => manager.store.wait_for_settings().await,
+        _ => manager.store.settings().await?,
+    };
+    match settings.engine {
+        Engine::Postgres => of_postgres(&manager, &settings, verb).await,
+        Engine::Valkey => of_valkey(&manager, &settings, verb).await,
+    }
+}
+
+async fn of_postgres(manager: &Manager, settings: &Settings, verb: Verb) -> Result<(), ManagerError> {
+    let switches_data =
+        matches!(verb, Verb::Import | Verb::Restore { .. } | Verb::Empty | Verb::Upgrade { .. } | Verb::Undo);
+    match verb {
+        Verb::Member => postgres::member::run(manager).await,
+        Verb::Archive => postgres::archive::run(manager, settings).await,
+        Verb::Flush => postgres::archive::flush(manager, settings).await,
+        Verb::Switchover { from, prefer } => postgres::switchover::run(manager, settings, &from, prefer.as_ref()).await,
+        Verb::Shell { admin, arguments } => postgres::client::shell(manager, settings, admin, &arguments).await,
+        Verb::Export => postgres::client::export(manager, settings).await,
+        Verb::Import => postgres::import::run(manager, settings).await,
+        Verb::Restore { at } => postgres::restore::run(manager, settings, at.map(Time)).await,
+        Verb::Empty => postgres::founding::start_empty(manager, settings).await,
+        Verb::Upgrade { to } => postgres::upgrade::run(manager, settings, to).await,
+        Verb::Undo => postgres::operation::undo(manager, settings).await,
+        Verb::Prune => postgres::operation::prune(manager, settings).await,
+    }?;
+    if switches_data {
+        postgres::operation::wait_until_serving(manager, settings).await?;
+    }
+    Ok(())
+}
+
+async fn of_valkey(manager: &Manager, settings: &Settings, verb: Verb) -> Result<(), ManagerError> {
+    match verb {
+        Verb::Member => valkey::member::run(manager, settings).await,
+        Verb::Switchover { from, .. } => valkey::client::switchover(manager, settings, &from).await,
+        Verb::Shell { admin, arguments } => valkey::client::shell(manager, settings, admin, &arguments).await,
+        Verb::Export => valkey::client::export(manager, settings).await,
+        Verb::Import => valkey::client::import(manager, settings).await,
+        Verb::Archive
+        | Verb::Flush
+        | Verb::Restore { .. }
+        | Verb::Empty
+        | Verb::Upgrade { .. }
+        | Verb::Undo
+        | Verb::Prune => Err(ManagerError::OnlyPostgres),
+    }
+}

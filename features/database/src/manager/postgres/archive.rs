@@ -1,0 +1,215 @@
+//! The instance that keeps pgBackRest's repository: it receives the write-ahead log, makes the backups, and tests them.
+//!
+//! Its folder is ordinary data, so restic copies it to another node or off-site.
+
+use super::client::Leader;
+use super::folders::{remove_folder, until_full, write_private};
+use super::pgbackrest::{self, Stanza};
+use super::restore;
+use crate::decide::history::{GenerationId, History, Period};
+use crate::decide::report::{ArchiveReport, PrimaryReport};
+use crate::decide::schedule::{ArchiveState, ArchiveStep, TestRestore};
+use crate::decide::settings::Settings;
+use crate::manager::context::{Manager, ProblemLog, stop_signal};
+use crate::manager::error::{ManagerError, cannot};
+use crate::manager::program;
+use crate::manager::store::RETRY_PAUSE;
+use regrow_client::exit::say;
+use regrow_model::Time;
+use regrow_node::clock::now;
+use serde::{Deserialize, Serialize};
+use std::convert::Infallible;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use tokio::time::Instant;
+
+const PERIOD: Duration = Duration::from_secs(30);
+/// A failover can break a backup, so the first failures are no problem yet.
+const FAILURES_TOLERATED: u32 = 2;
+const FAILURE_PAUSE_MAX: Duration = Duration::from_secs(600);
+/// Outside the data, so that it is in no backup.
+const TEST_FOLDER: &str = "/tmp/test-restore";
+
+struct Keeper<'a> {
+    manager: &'a Manager,
+    /// The repository may be an older copy, so its write-ahead log counts as complete only from this moment on.
+    started: Time,
+    failures: u32,
+    backup_error: Option<String>,
+    tests: Tests,
+}
+
+/// The file `tests.json` in the archive's folder.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+struct Tests {
+    last: Option<(GenerationId, TestRestore)>,
+    error: Option<String>,
+    succeeded: Option<Time>,
+}
+
+pub(in crate::manager) async fn run(manager: &Manager, settings: &Settings) -> Result<(), ManagerError> {
+    let stop = stop_signal()?;
+    let repository = pgbackrest::repository(manager);
+    std::fs::create_dir_all(&repository).map_err(cannot("create", &repository))?;
+    pgbackrest::configure_archive(manager, settings)?;
+    let mut server = pgbackrest::start_server()?;
+    let tests = std::fs::read(tests_file(manager)).ok().and_then(|json| serde_json::from_slice(&json).ok());
+    let mut keeper =
+        Keeper { manager, started: now(), failures: 0, backup_error: None, tests: tests.unwrap_or_default() };
+    tokio::select! {
+        biased;
+        () = stop => Ok(()),
+        error = program::ended("pgBackRest's server", &mut server) => Err(error),
+        never = keeper.keep() => match never {},
+    }
+}
+
+/// Runs before restic copies the archive. A copy without the newest commits is better than none.
+pub(in crate::manager) async fn flush(manager: &Manager, settings: &Settings) -> Result<(), ManagerError> {
+    super::operation::flush_if_possible(manager, settings).await;
+    pgbackrest::configure_archive(manager, settings)?;
+    let deadline = Instant::now() + Duration::from_secs(60);
+    while pgbackrest::stanzas().await?.iter().all(|stanza| stanza.backups.is_empty()) {
+        if Instant::now() > deadline {
+            return Err(ManagerError::Timeout("the first backup of the database"));
+        }
+        tokio::time::sleep(RETRY_PAUSE).await;
+    }
+    Ok(())
+}
+
+impl Keeper<'_> {
+    async fn keep(&mut self) -> Infallible {
+        let store = &self.manager.store;
+        let mut log = ProblemLog::default();
+        loop {
+            let Some(snapshot) = log.note("read the store", store.snapshot().await) else {
+                tokio::time::sleep(PERIOD).await;
+                continue;
+            };
+            let history = snapshot.control.history.filter(|history| !history.is_lost);
+            let pause = match history.zip(snapshot.control.settings) {
+                Some((history, settings)) => log.note("keep the archive", self.round(&settings, &history).await),
+                None => None,
+            };
+            store.wait_for_change(snapshot.revision, pause.unwrap_or(PERIOD)).await;
+        }
+    }
+
+    /// Takes one step, and returns the time until the next.
+    async fn round(&mut self, settings: &Settings, history: &History) -> Result<Duration, ManagerError> {
+        let store = &self.manager.store;
+        let period = history.current;
+        self.remove_expired(history).await?;
+        let stanzas = pgbackrest::stanzas().await?;
+        store.put(store.keys.archive_report(), &self.report(&stanzas, period.id)).await?;
+
+        let none = Stanza::default();
+        let stanza = Stanza::find(&stanzas, period.id).unwrap_or(&none);
+        let primary: PrimaryReport = store.get(store.keys.primary_report()).await?.unwrap_or_default();
+        let state = ArchiveState {
+            backups: &stanza.backups,
+            complete_since: whole_seconds(self.started.max(primary.archive_stuck_at.unwrap_or_default())),
+            tested: self.tests.last.filter(|(id, _)| *id == period.id).map(|(_, test)| test),
+            verify_every: settings.verify_every.0,
+        };
+        match state.due(now()) {
+            Some(ArchiveStep::FullBackup) => Ok(self.back_up(settings, "full").await),
+            Some(ArchiveStep::DifferentialBackup) => Ok(self.back_up(settings, "diff").await),
+            Some(ArchiveStep::Verification) => self.verify(period, stanza, state.tested).await.map(|()| Duration::ZERO),
+            None => Ok(PERIOD.min(settings.verify_every.0)),
+        }
+    }
+
+    fn report(&self, stanzas: &[Stanza], current: GenerationId) -> ArchiveReport {
+        let newest = Stanza::find(stanzas, current).and_then(|stanza| stanza.backups.last());
+        ArchiveReport {
+            generation: Some(current),
+            oldest: stanzas.iter().flat_map(|stanza| &stanza.backups).map(|backup| backup.ended).min(),
+            newest: newest.map(|backup| backup.ended),
+            verified: self.tests.succeeded,
+            backup_error: self.backup_error.clone().filter(|_| self.failures > FAILURES_TOLERATED),
+            verification_error: self.tests.error.clone(),
+        }
+    }
+
+    /// Returns the time until the next step.
+    async fn back_up(&mut self, settings: &Settings, kind: &str) -> Duration {
+        // A database without a primary has an incident of its own.
+        let Ok(leader) = Leader::find(self.manager, settings).await else { return RETRY_PAUSE };
+        if !leader.server.query("select pg_is_in_recovery()").await.is_ok_and(|row| row == "f") {
+            return RETRY_PAUSE;
+        }
+        let command = || pgbackrest::with_primary(settings, leader.period.id, &leader.server.host);
+        let backup = async {
+            program::output(command().arg("stanza-create")).await?;
+            program::output(command().arg(format!("--type={kind}")).arg("backup")).await
+        };
+        let result = tokio::select! {
+            result = backup => result,
+            error = until_full(&self.manager.data) => Err(error),
+        };
+        self.backup_error = result.err().map(|error| error.to_string());
+        let Some(error) = &self.backup_error else {
+            say(format!("regrow: made a {kind} backup of {}", leader.period.id));
+            self.failures = 0;
+            return Duration::ZERO;
+        };
+        say(format!("regrow: cannot make a backup: {error}"));
+        self.failures = self.failures.saturating_add(1);
+        RETRY_PAUSE.saturating_mul(4_u32.saturating_pow(self.failures)).min(FAILURE_PAUSE_MAX)
+    }
+
+    async fn verify(&mut self, period: Period, stanza: &Stanza, last: Option<TestRestore>) -> Result<(), ManagerError> {
+        let folder = Path::new(TEST_FOLDER).with_extension(self.manager.instance.group.as_str());
+        let result = tokio::select! {
+            result = restore_for_test(period, stanza, &folder) => result,
+            error = until_full(&self.manager.data) => Err(error),
+        };
+        remove_folder(&folder).await?;
+        let earlier_failures = last.map_or(0, |test| test.failures);
+        let failures = match &result {
+            Ok(()) => 0,
+            // A further backup would not help.
+            Err(ManagerError::DiskFull) => earlier_failures.saturating_add(2),
+            Err(_) => earlier_failures.saturating_add(1),
+        };
+        self.tests.last = Some((period.id, TestRestore { at: now(), failures }));
+        self.tests.succeeded = result.is_ok().then(now).or(self.tests.succeeded);
+        self.tests.error = result.err().map(|error| error.to_string());
+        match &self.tests.error {
+            Some(error) => say(format!("regrow: a test restore has failed: {error}")),
+            None => say("regrow: a test restore has succeeded"),
+        }
+        write_private(&tests_file(self.manager), &serde_json::json!(self.tests).to_string())
+    }
+
+    async fn remove_expired(&self, history: &History) -> Result<(), ManagerError> {
+        let repository = pgbackrest::repository(self.manager);
+        for id in history.expired(now()) {
+            for part in ["backup", "archive"] {
+                remove_folder(&repository.join(part).join(id.to_string())).await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// pgBackRest compares each file with its checksum, and PostgreSQL each record of the write-ahead log.
+async fn restore_for_test(period: Period, stanza: &Stanza, folder: &Path) -> Result<(), ManagerError> {
+    let newest = stanza.backups.last().ok_or(ManagerError::NoBackup)?;
+    std::fs::create_dir_all(folder).map_err(cannot("create", folder))?;
+    let standalone = restore::recover(period, stanza, newest, None, &folder.join("data")).await?;
+    standalone.server.of_app().query("select count(*) from pg_class").await?;
+    standalone.stop().await
+}
+
+/// pgBackRest's times have no fractions.
+fn whole_seconds(time: Time) -> Time {
+    Time(time.0 / 1_000 * 1_000)
+}
+
+fn tests_file(manager: &Manager) -> PathBuf {
+    manager.data.join("tests.json")
+}

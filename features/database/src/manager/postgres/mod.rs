@@ -1,0 +1,24 @@
+//! PostgreSQL: its members with Patroni, its archive with pgBackRest, and the operations that make a new generation of its data.
+
+pub(super) mod archive;
+mod certificates;
+pub(super) mod client;
+mod duties;
+mod folders;
+pub(super) mod founding;
+pub(super) mod import;
+pub(super) mod member;
+pub(super) mod operation;
+mod patroni;
+mod pgbackrest;
+pub(super) mod restore;
+mod setup;
+mod standalone;
+pub(super) mod switchover;
+pub(super) mod upgrade;
+
+/// It is not called `postgres`, so that an import can treat that name like any other role.
+const SUPERUSER: &str = "regrow";
+const REPLICATION_USER: &str = "regrow_replication";
+/// In memory, and private to each instance and each command. So its sockets need no password.
+const RUN_FOLDER: &str = "/run/postgresql";

@@ -1,0 +1,156 @@
+//! The configuration and the API of Patroni. Source: Patroni 4's "YAML Configuration Settings" and "REST API".
+
+use super::certificates::{KEY, SERVER_CERTIFICATE};
+use super::folders::{MemberFolder, update_private};
+use super::{REPLICATION_USER, RUN_FOLDER, SUPERUSER, pgbackrest};
+use crate::decide::history::Period;
+use crate::decide::settings::{Archive, Settings};
+use crate::manager::context::Manager;
+use crate::manager::error::ManagerError;
+use crate::manager::store::DatabaseStore;
+use crate::manager::{program, runtime};
+use base64::Engine as _;
+use http::HeaderValue;
+use http::header::{AUTHORIZATION, CONTENT_TYPE};
+use regrow_http::tls::Tls;
+use regrow_http::{Request, Response, Target, authority};
+use regrow_model::spec::Engine;
+use serde_json::{Value, json};
+use std::time::Duration;
+use tokio::process::Child;
+
+const CONFIG: &str = "/run/postgresql/patroni.yml";
+const API_USER: &str = "regrow";
+const RESPONSE_BYTES_MAX: usize = 4_096;
+/// A switchover responds when it has ended.
+const RESPONSE_TIME_MAX: Duration = Duration::from_secs(30);
+
+/// Writes this member's configuration, and returns whether it has changed.
+pub(super) fn configure(manager: &Manager, settings: &Settings, period: Period) -> Result<bool, ManagerError> {
+    let ports = settings.ports();
+    let api = authority(&manager.address, ports.failover);
+    let server = authority(&manager.address, ports.server);
+    let credentials = &manager.credentials;
+    // Without the section `bootstrap`, Patroni never creates a database by itself.
+    let config = json!({
+        "name": manager.instance,
+        "namespace": manager.store.keys.patroni_namespace(),
+        "scope": period.id.to_string(),
+        "log": {"format": "patroni: %(levelname)s: %(message)s", "deduplicate_heartbeat_logs": true},
+        "watchdog": {"mode": "off"},
+        "etcd3": store_section(manager)?,
+        "restapi": {
+            "listen": api,
+            "connect_address": api,
+            "authentication": {"username": API_USER, "password": credentials.failover().expose()},
+        },
+        "postgresql": {
+            "listen": server,
+            "connect_address": server,
+            "data_dir": MemberFolder(&manager.data).generation(period.id),
+            "bin_dir": runtime::programs(Engine::Postgres, period.version)?,
+            "pgpass": format!("{RUN_FOLDER}/pgpass"),
+            "use_unix_socket": true,
+            "authentication": {
+                "superuser": {"username": SUPERUSER, "password": credentials.superuser().expose()},
+                "replication": {"username": REPLICATION_USER, "password": credentials.replication().expose()},
+            },
+            "pg_hba": [
+                "local all all trust",
+                "host all all all scram-sha-256",
+                format!("host replication {REPLICATION_USER} all scram-sha-256"),
+            ],
+            "basebackup": {"checkpoint": "fast"},
+            // A former primary's own commits were never acknowledged.
+            "remove_data_directory_on_rewind_failure": true,
+            "parameters": parameters(manager, settings, period)?,
+        },
+    });
+    update_private(CONFIG.as_ref(), &config.to_string())
+}
+
+pub(super) fn start() -> Result<Child, ManagerError> {
+    // Patroni's threads would each get memory of their own.
+    program::start(program::command(runtime::PATRONI).arg(CONFIG).env("MALLOC_ARENA_MAX", "1"))
+}
+
+/// The key `config`, which all members share. `is_strict`: no commit is acknowledged before a replica has it.
+pub(super) fn shared_config(settings: &Settings, is_strict: bool) -> Value {
+    json!({
+        // The shortest that Patroni allows.
+        "ttl": 20,
+        "loop_wait": 2,
+        "retry_timeout": 6,
+        "synchronous_mode": "quorum",
+        "synchronous_mode_strict": is_strict,
+        "synchronous_node_count": (settings.size / 2).max(1),
+        // The primary stays while the store is down, as long as all replicas see it.
+        "failsafe_mode": true,
+        // The quorum has all acknowledged commits. A limit would only prevent the failover after a large unfinished transaction.
+        "maximum_lag_on_failover": i64::MAX,
+        "primary_start_timeout": 15,
+        "primary_stop_timeout": 30,
+        "postgresql": {"use_pg_rewind": true, "parameters": {"max_connections": 200}},
+    })
+}
+
+/// The error is the reason for which there is no response.
+pub(super) async fn post(manager: &Manager, url: &str, body: &Value) -> Result<Response, String> {
+    let login = format!("{API_USER}:{}", manager.credentials.failover().expose());
+    let basic = format!("Basic {}", base64::prelude::BASE64_STANDARD.encode(login));
+    let headers = vec![
+        (AUTHORIZATION, HeaderValue::try_from(basic).expect("base64 fits into a header")),
+        (CONTENT_TYPE, HeaderValue::from_static("application/json")),
+    ];
+    let target = Target::url(url).map_err(|error| error.to_string())?;
+    let request =
+        Request { target: &target, method: "POST", headers, body: body.to_string().into(), tls: Tls::with_ca(None) };
+    match tokio::time::timeout(RESPONSE_TIME_MAX, regrow_http::send(request, RESPONSE_BYTES_MAX)).await {
+        Ok(response) => response.map_err(|error| error.to_string()),
+        Err(_) => Err("Patroni has not responded in time".to_owned()),
+    }
+}
+
+pub(super) fn url(settings: &Settings, address: &str, path: &str) -> String {
+    format!("http://{}{path}", authority(address, settings.ports().failover))
+}
+
+fn store_section(manager: &Manager) -> Result<Value, ManagerError> {
+    let access = manager.store.access()?;
+    let mut section = json!({"hosts": access.hosts(), "use_proxies": true});
+    if access.has_tls() {
+        section["protocol"] = json!("https");
+        section["cacert"] = json!(DatabaseStore::authority_file());
+        section["username"] = json!("patroni");
+        section["password"] = json!(manager.credentials.store_token().expose());
+    }
+    Ok(section)
+}
+
+fn parameters(manager: &Manager, settings: &Settings, period: Period) -> Result<Value, ManagerError> {
+    let mut parameters = json!({
+        "unix_socket_directories": RUN_FOLDER,
+        // Some drivers, such as Go's, insist on TLS by default.
+        "ssl": "on",
+        "ssl_cert_file": SERVER_CERTIFICATE,
+        "ssl_key_file": KEY,
+        "shared_preload_libraries": "pg_stat_statements",
+        "log_line_prefix": "[%p] ",
+        "log_checkpoints": "off",
+        "log_lock_waits": "on",
+        "random_page_cost": 1.1,
+        // The clients of a lost node must not keep their locks for hours.
+        "tcp_keepalives_idle": 30,
+        "tcp_keepalives_interval": 10,
+        "tcp_keepalives_count": 3,
+    });
+    for (name, mib) in manager.node_size(settings)?.postgres_parameters() {
+        parameters[name] = json!(format!("{mib}MB"));
+    }
+    if settings.archive != Archive::None {
+        parameters["archive_mode"] = json!("on");
+        parameters["archive_timeout"] = json!("60s");
+        parameters["archive_command"] = json!(pgbackrest::archive_command(settings, period.id));
+    }
+    Ok(parameters)
+}

@@ -1,0 +1,199 @@
+//! The configuration and the commands of pgBackRest. The archive has the repository, and all others reach it by TLS.
+
+use super::certificates::{self, AUTHORITY, CERTIFICATE, COMMON_NAME, KEY};
+use super::folders::update_private;
+use super::{RUN_FOLDER, SUPERUSER};
+use crate::decide::history::GenerationId;
+use crate::decide::schedule::Backup;
+use crate::decide::settings::{Archive, Settings};
+use crate::manager::context::Manager;
+use crate::manager::error::ManagerError;
+use crate::manager::program;
+use crate::manager::runtime::PGBACKREST;
+use regrow_model::Time;
+use serde::Deserialize;
+use std::path::PathBuf;
+use tokio::process::{Child, Command};
+
+pub(super) const CONFIG_VARIABLE: &str = "PGBACKREST_CONFIG";
+pub(super) const CONFIG: &str = "/run/postgresql/pgbackrest.conf";
+
+/// The backups of one generation.
+#[derive(Default)]
+pub(super) struct Stanza {
+    pub(super) name: String,
+    /// The oldest first.
+    pub(super) backups: Vec<Backup>,
+    /// The name of the newest segment of the write-ahead log.
+    pub(super) last_segment: Option<String>,
+}
+
+/// Source: pgBackRest's `info --output=json`.
+#[derive(Deserialize)]
+struct StanzaInfo {
+    name: String,
+    #[serde(default)]
+    backup: Vec<BackupInfo>,
+    #[serde(default)]
+    archive: Vec<ArchiveInfo>,
+    status: StatusInfo,
+}
+
+#[derive(Deserialize)]
+struct BackupInfo {
+    label: String,
+    #[serde(rename = "type")]
+    kind: String,
+    timestamp: BackupSeconds,
+}
+
+#[derive(Deserialize)]
+struct BackupSeconds {
+    start: u64,
+    stop: u64,
+}
+
+#[derive(Deserialize)]
+struct ArchiveInfo {
+    max: Option<String>,
+}
+
+#[derive(Deserialize)]
+struct StatusInfo {
+    code: u32,
+}
+
+/// `info` exits with 0 and names a stanza `[invalid]` if it cannot read the repository.
+const UNREADABLE_STATUS: u32 = 99;
+
+/// The folder of the archive that has the backups.
+pub(super) fn repository(manager: &Manager) -> PathBuf {
+    manager.data.join("repository")
+}
+
+/// Writes the configuration of a member, or of a command beside one.
+pub(super) fn configure_member(manager: &Manager, settings: &Settings) -> Result<(), ManagerError> {
+    let ports = settings.ports();
+    let queue_max = manager.node_size(settings)?.unarchived_max();
+    // Without a host, pgBackRest would look for a repository on this node.
+    let host = match &settings.archive {
+        Archive::At(address) => address,
+        Archive::None | Archive::Unplaced => &manager.address,
+    };
+    let mut options = remote_options("repo1", host, ports.archive);
+    options.push(format!("archive-push-queue-max={queue_max}MiB"));
+    configure(manager, ports.backup, &options)
+}
+
+pub(super) fn configure_archive(manager: &Manager, settings: &Settings) -> Result<(), ManagerError> {
+    let path = format!("repo1-path={}", repository(manager).display());
+    let options = [&path, "repo1-retention-full=2", "repo1-bundle=y", "start-fast=y"].map(str::to_owned);
+    configure(manager, settings.ports().archive, &options)
+}
+
+pub(super) fn start_server() -> Result<Child, ManagerError> {
+    program::start(command().arg("server"))
+}
+
+/// The `archive_command` of a generation.
+pub(super) fn archive_command(settings: &Settings, id: GenerationId) -> String {
+    let data = regrow_text::shell::word(&members_data(settings, id)).replace('%', "%%");
+    // A primary that shuts down waits for this command.
+    format!("{PGBACKREST} --config={CONFIG} --stanza={id} --pg1-path={data} --io-timeout=10 archive-push %p")
+}
+
+/// A command of the archive that reads from the primary at `address`.
+pub(super) fn with_primary(settings: &Settings, id: GenerationId, address: &str) -> Command {
+    let ports = settings.ports();
+    let mut options = remote_options("pg1", address, ports.backup);
+    options.extend([
+        format!("pg1-path={}", members_data(settings, id)),
+        format!("pg1-port={}", ports.server),
+        format!("pg1-socket-path={RUN_FOLDER}"),
+        format!("pg1-user={SUPERUSER}"),
+    ]);
+    let mut command = in_stanza(id);
+    command.args(options.iter().map(|option| format!("--{option}")));
+    command
+}
+
+pub(super) fn in_stanza(id: GenerationId) -> Command {
+    let mut command = command();
+    command.arg(format!("--stanza={id}"));
+    command
+}
+
+pub(super) async fn stanzas() -> Result<Vec<Stanza>, ManagerError> {
+    let json =
+        program::output(command().args(["--io-timeout=10", "--log-level-stderr=off", "--output=json", "info"])).await?;
+    let infos: Vec<StanzaInfo> = serde_json::from_str(&json).map_err(|_| ManagerError::Output("pgbackrest info"))?;
+    if !infos.is_empty() && infos.iter().all(|info| info.status.code == UNREADABLE_STATUS && info.name.starts_with('['))
+    {
+        return Err(ManagerError::NoArchive);
+    }
+    Ok(infos.into_iter().map(Stanza::of).collect())
+}
+
+impl Stanza {
+    pub(super) fn find(all: &[Stanza], id: GenerationId) -> Option<&Stanza> {
+        all.iter().find(|stanza| stanza.name == id.to_string())
+    }
+
+    fn of(info: StanzaInfo) -> Stanza {
+        // The times are whole seconds, and a backup can be restored only to a moment after its end.
+        let backup = |backup: BackupInfo| Backup {
+            is_full: backup.kind == "full",
+            began: Time(backup.timestamp.start * 1_000),
+            ended: Time((backup.timestamp.stop + 1) * 1_000),
+            label: backup.label,
+        };
+        Stanza {
+            name: info.name,
+            backups: info.backup.into_iter().map(backup).collect(),
+            last_segment: info.archive.into_iter().filter_map(|archive| archive.max).max(),
+        }
+    }
+}
+
+fn command() -> Command {
+    let mut command = program::command(PGBACKREST);
+    command.env(CONFIG_VARIABLE, CONFIG);
+    command
+}
+
+fn members_data(settings: &Settings, id: GenerationId) -> String {
+    format!("{}/{id}", settings.members_folder)
+}
+
+/// `side`: `repo1` or `pg1`.
+fn remote_options(side: &str, address: &str, port: u16) -> Vec<String> {
+    vec![
+        format!("{side}-host={address}"),
+        format!("{side}-host-port={port}"),
+        format!("{side}-host-type=tls"),
+        format!("{side}-host-ca-file={AUTHORITY}"),
+        format!("{side}-host-cert-file={CERTIFICATE}"),
+        format!("{side}-host-key-file={KEY}"),
+    ]
+}
+
+fn configure(manager: &Manager, server_port: u16, options: &[String]) -> Result<(), ManagerError> {
+    certificates::create(manager)?;
+    let common = [
+        "[global]".to_owned(),
+        "compress-type=zst".to_owned(),
+        "log-level-console=off".to_owned(),
+        "log-level-file=off".to_owned(),
+        "log-level-stderr=warn".to_owned(),
+        "log-timestamp=n".to_owned(),
+        format!("lock-path={RUN_FOLDER}/locks"),
+        format!("spool-path={RUN_FOLDER}/spool"),
+        format!("tls-server-address={}", manager.address),
+        format!("tls-server-port={server_port}"),
+        format!("tls-server-auth={COMMON_NAME}=*"),
+        format!("tls-server-ca-file={AUTHORITY}"),
+        format!("tls-server-cert-file={CERTIFICATE}"),
+        format!("tls-server-key-file={KEY}"),
+    ];
+    update_private(CONFIG.as_ref(), &([&common, options].concat().join("\n") + "\n")).map(drop)
+}

@@ -1,0 +1,80 @@
+//! Converts a copy of the data to a newer major version. The database is stopped meanwhile, so that the copy lacks no commit.
+
+use super::client::{Leader, Server};
+use super::folders::MemberFolder;
+use super::operation::{Running, flush_if_possible, replace_data};
+use super::standalone::{Standalone, initdb, remove_patroni};
+use super::{RUN_FOLDER, SUPERUSER};
+use crate::decide::history::Stage;
+use crate::decide::settings::Settings;
+use crate::manager::context::Manager;
+use crate::manager::error::ManagerError;
+use crate::manager::{program, runtime};
+use regrow_client::exit::say;
+use regrow_model::spec::Engine;
+use std::path::Path;
+
+const UPDATE_EXTENSIONS: &str = "select format('alter extension %I update', extname) from pg_extension \\gexec";
+
+pub(in crate::manager) async fn run(manager: &Manager, settings: &Settings, version: u32) -> Result<(), ManagerError> {
+    let fill = async |running: &Running<'_>| prepare(manager, settings, running, version).await;
+    replace_data(manager, settings, "an upgrade", fill).await
+}
+
+async fn prepare(
+    manager: &Manager,
+    settings: &Settings,
+    running: &Running<'_>,
+    version: u32,
+) -> Result<u32, ManagerError> {
+    let old = own_leader(manager, settings).await?.period;
+    if version <= old.version {
+        return Err(ManagerError::NoUpgrade { has: old.version });
+    }
+    initdb(version, &running.data()).await?;
+    flush_if_possible(manager, settings).await;
+
+    say("Stopping the database.");
+    running.stop_members(Stage::ReplicasStopped).await?;
+    // No replica can take over from here on.
+    own_leader(manager, settings).await?;
+    running.stop_members(Stage::AllStopped).await?;
+    let original = MemberFolder(&manager.data).generation(old.id);
+    check_stopped(old.version, &original).await?;
+
+    say("Copying the data.");
+    let copy = running.file("old");
+    program::output(program::command("cp").args(["--archive", "--reflink=auto"]).arg(&original).arg(&copy)).await?;
+    remove_patroni(&copy)?;
+    say(format!("Converting it to version {version}."));
+    let mut upgrade = Server::local(version, settings.ports().server)?.command("pg_upgrade");
+    upgrade.env_remove("PGHOST").current_dir(running.file(""));
+    upgrade.args(["--link", "--no-sync", "--socketdir", RUN_FOLDER, "--username", SUPERUSER]);
+    upgrade.arg("--old-bindir").arg(runtime::programs(Engine::Postgres, old.version)?);
+    upgrade.arg("--old-datadir").arg(&copy).arg("--new-datadir").arg(running.data());
+    program::output(upgrade.env("PGPORT", "5432")).await?;
+
+    // pg_upgrade leaves out the planner's statistics.
+    let standalone = Standalone::start(version, &running.data()).await?;
+    program::output_for(&mut standalone.server.of_app().psql(), &format!("{UPDATE_EXTENSIONS}\nanalyze;")).await?;
+    standalone.stop().await?;
+    Ok(version)
+}
+
+async fn own_leader(manager: &Manager, settings: &Settings) -> Result<Leader, ManagerError> {
+    let leader = Leader::find(manager, settings).await?;
+    if leader.instance == manager.instance {
+        Ok(leader)
+    } else {
+        Err(ManagerError::NotPrimary(manager.instance.clone()))
+    }
+}
+
+async fn check_stopped(version: u32, data: &Path) -> Result<(), ManagerError> {
+    let facts = program::output(
+        program::command(runtime::programs(Engine::Postgres, version)?.join("pg_controldata")).arg(data),
+    )
+    .await?;
+    let state = facts.lines().find_map(|line| line.strip_prefix("Database cluster state:"));
+    if state.map(str::trim) == Some("shut down") { Ok(()) } else { Err(ManagerError::UncleanStop) }
+}
