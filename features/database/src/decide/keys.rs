@@ -8,6 +8,7 @@
 //! | `control/stopped/INSTANCE` | that instance | the id of the operation for which it has stopped |
 //! | `control/primary` | the primary of a Valkey | its instance |
 //! | `reports/primary`, `reports/archive`, `reports/founding` | the managers | the types of [`super::report`] |
+//! | `reports/free/INSTANCE` | that instance | the free bytes of its disk |
 //! | `patroni/GENERATION/…` | Patroni | its own state |
 
 use super::history::{GenerationId, History, Operation};
@@ -70,6 +71,10 @@ impl Keys {
 
     pub(crate) fn founding_report(&self) -> String {
         self.below("reports/founding")
+    }
+
+    pub(crate) fn free_bytes(&self, instance: &InstanceId) -> String {
+        self.below(&format!("reports/free/{instance}"))
     }
 
     pub(crate) fn patroni_namespace(&self) -> String {

@@ -25,8 +25,8 @@ pub(crate) struct PrimaryReport {
     pub(crate) setup_error: Option<String>,
     /// The write-ahead log that waits for the archive, if it has waited too long.
     pub(crate) unarchived_bytes: Option<u64>,
-    /// When that was last so. Some of the log may have been dropped until then.
-    pub(crate) archive_stuck_at: Option<Time>,
+    /// The archive may lack some of the log from before this moment, because it was dropped or lost in a failover.
+    pub(crate) archive_gap_at: Option<Time>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -3,7 +3,7 @@
 use regrow_model::Time;
 use std::time::Duration;
 
-/// With two full backups, the archive reaches back 7 to 14 days.
+/// pgBackRest keeps the newest one that is older than 7 days, so the archive reaches back 7 to 14 days.
 const FULL_EVERY: Duration = Duration::from_secs(7 * 24 * 3_600);
 /// A restore replays at most so much of the write-ahead log.
 const DIFFERENTIAL_EVERY: Duration = Duration::from_secs(24 * 3_600);
@@ -49,7 +49,7 @@ impl ArchiveState<'_> {
         else {
             return Some(ArchiveStep::FullBackup);
         };
-        // Only the first failure counts as damage. Further full backups would make all earlier ones expire.
+        // Only the first failure counts as damage. Further full backups would only fill the disk.
         let first_failure = self.tested.filter(|test| test.failures == 1).map(|test| test.at);
         if now.since(full.began) >= FULL_EVERY || first_failure.is_some_and(|failed| full.ended < failed) {
             return Some(ArchiveStep::FullBackup);

@@ -52,6 +52,8 @@ pub(crate) enum ManagerError {
     LeaseLost,
     #[error("the disk of this node is nearly full")]
     DiskFull,
+    #[error("the new data needs {}, and no replica's node has so much room", regrow_text::size(*.needed))]
+    NoRoom { needed: u64 },
     #[error("{0} has not stopped; all instances must respond")]
     NotStopped(InstanceId),
     #[error("the primary has not shut down cleanly")]

@@ -6,12 +6,15 @@ use super::work::{StepDetails, prune_interval, retry_at, verification_due};
 use super::{restore, status};
 use crate::features::span;
 use regrow_model::backup::{BackupCatalog, BackupPlace, BackupStep, DataBackup, Repository, RepositoryAddress};
+use regrow_model::database::archive_group;
 use regrow_model::spec::Backups;
 use regrow_model::{Name, Revision, Time, View};
 use std::time::Duration;
 
 /// The longest time before the first backup of new data. A first deploy has ended by then.
 const FIRST_DELAY: Duration = Duration::from_secs(600);
+/// The loss of a cluster loses the commits since the last backup of a database's archive.
+const ARCHIVE_INTERVAL_MAX: Duration = Duration::from_secs(300);
 /// A backup is late when two are missing, and so much more time has passed.
 const LATE_MARGIN: Duration = Duration::from_secs(600);
 
@@ -98,13 +101,19 @@ impl SlotPlanner<'_> {
         let address = repository::next(self.view, self.slot, self.settings);
         let in_repository = self.backups.iter().rfind(|(repository, _)| repository.address == address);
         let is_new_target = in_repository.is_none() && matches!(address.place, BackupPlace::Offsite(_));
+        let interval = self.interval();
         let regular = match self.backups.last() {
-            None => self.slot.since.after(FIRST_DELAY.min(self.settings.every.0)),
+            None => self.slot.since.after(FIRST_DELAY.min(interval)),
             Some((repository, newest)) if is_new_target || self.is_lost(repository) => newest.at,
-            Some((_, newest)) => newest.at.after(self.settings.every.0),
+            Some((_, newest)) => newest.at.after(interval),
         };
         let parent = in_repository.map(|(_, backup)| backup.id.clone());
         self.step(address, StepDetails::Take { parent }, Some(regular))
+    }
+
+    fn interval(&self) -> Duration {
+        let is_archive = self.view.databases.keys().any(|database| archive_group(database) == self.slot.id.group);
+        if is_archive { ARCHIVE_INTERVAL_MAX.min(self.settings.every.0) } else { self.settings.every.0 }
     }
 
     fn verify(&self) -> Option<DueStep> {

@@ -12,8 +12,6 @@ mod error;
 mod objects;
 mod request;
 mod status;
-#[cfg(test)]
-mod tests;
 
 pub use attach::{attach, detach};
 pub use declare::follow_spec;

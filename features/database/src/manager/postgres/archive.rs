@@ -110,7 +110,7 @@ impl Keeper<'_> {
         let primary: PrimaryReport = store.get(store.keys.primary_report()).await?.unwrap_or_default();
         let state = ArchiveState {
             backups: &stanza.backups,
-            complete_since: whole_seconds(self.started.max(primary.archive_stuck_at.unwrap_or_default())),
+            complete_since: whole_seconds(self.started.max(primary.archive_gap_at.unwrap_or_default())),
             tested: self.tests.last.filter(|(id, _)| *id == period.id).map(|(_, test)| test),
             verify_every: settings.verify_every.0,
         };

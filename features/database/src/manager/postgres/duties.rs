@@ -2,7 +2,7 @@
 //! catch up any more copies the data again.
 
 use super::client::{Leader, Server};
-use super::{patroni, setup};
+use super::{patroni, room, setup};
 use crate::decide::history::{GenerationId, Period};
 use crate::decide::report::PrimaryReport;
 use crate::decide::settings::{Archive, Settings};
@@ -12,7 +12,7 @@ use regrow_client::exit::say;
 use regrow_model::database::APP_ROLE;
 use regrow_node::clock::now;
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::json;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::time::Duration;
@@ -29,6 +29,8 @@ const SEGMENT_BYTES: u64 = 16 << 20;
 struct Duties {
     /// The generation and the settings for which the logins were last set.
     set_up_for: Option<(GenerationId, Settings)>,
+    /// It has written a report since it became the primary.
+    has_reported: bool,
     /// The position of a replica that does not stream, and since when it is there.
     standstill: Option<(Option<String>, Instant)>,
 }
@@ -83,6 +85,7 @@ impl Duties {
     }
 
     async fn round(&mut self, manager: &Manager, settings: &Settings, period: Period) -> Result<(), ManagerError> {
+        room::report(manager).await?;
         let server = Server::local(period.version, settings.ports().server)?;
         match server.query_json::<Recovery>(RECOVERY).await {
             Ok(Recovery { is_replica: false, .. }) => {
@@ -112,24 +115,28 @@ impl Duties {
         let lag_bytes = BTreeMap::from_iter(replicas.filter_map(|(name, lag)| Some((name.parse().ok()?, lag))));
 
         // A single instance that grows must not refuse commits while its first replica copies the data.
-        let config_key = store.keys.of_patroni(id, "config");
-        let stored: Option<Value> = store.get(config_key.clone()).await?;
-        let was_strict = stored.is_some_and(|config| config["synchronous_mode_strict"] == true);
-        let is_strict = settings.is_replicated() && (was_strict || !lag_bytes.is_empty());
-        store.put(config_key, &patroni::shared_config(settings, is_strict)).await?;
+        let has_replica = settings.is_replicated() && !lag_bytes.is_empty();
+        let is_strict = has_replica || patroni::is_strict(manager, settings, id).await?;
+        store.put(store.keys.of_patroni(id, "config"), &patroni::shared_config(settings, is_strict)).await?;
 
         let is_late = figures.unarchived_seconds.is_some_and(|age| age > ARCHIVE_DELAY_MAX.as_secs_f64());
-        let is_stuck = is_late && settings.archive != Archive::None;
+        let unarchived_bytes = figures.unarchived_segments * SEGMENT_BYTES;
+        let is_near_limit = unarchived_bytes > (manager.node_size(settings)?.unarchived_max() << 20) / 2;
+        let is_stuck = (is_late || is_near_limit) && settings.archive != Archive::None;
+        // The former primary may have failed before it had archived all its segments.
+        let may_have_gap = is_stuck || !self.has_reported;
         let earlier: PrimaryReport = store.get(store.keys.primary_report()).await?.unwrap_or_default();
         let report = PrimaryReport {
             version: None,
             size_bytes: figures.size_bytes,
             lag_bytes,
             setup_error,
-            unarchived_bytes: is_stuck.then_some(figures.unarchived_segments * SEGMENT_BYTES),
-            archive_stuck_at: is_stuck.then(now).or(earlier.archive_stuck_at),
+            unarchived_bytes: is_stuck.then_some(unarchived_bytes),
+            archive_gap_at: may_have_gap.then(now).or(earlier.archive_gap_at),
         };
-        store.put(store.keys.primary_report(), &report).await
+        store.put(store.keys.primary_report(), &report).await?;
+        self.has_reported = true;
+        Ok(())
     }
 
     async fn set_up(
@@ -157,6 +164,7 @@ impl Duties {
         position: Option<String>,
     ) -> Result<(), ManagerError> {
         self.set_up_for = None;
+        self.has_reported = false;
         self.standstill.take_if(|(last, _)| position.is_some() && *last != position);
         let (_, since) = self.standstill.get_or_insert_with(|| (position, Instant::now()));
         // Its data is deleted, so another member must have all commits, and must have been there to copy from.

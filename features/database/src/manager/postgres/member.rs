@@ -118,7 +118,7 @@ impl Member<'_> {
         if wanted.is_none() {
             return Ok(());
         }
-        let has_changed = patroni::configure(self.manager, settings, history.current)?;
+        let has_changed = patroni::configure(self.manager, settings, history.current).await?;
         match &self.patroni {
             Some((_, child)) if has_changed => program::signal(child, Signal::HUP),
             Some(_) => {}

@@ -12,6 +12,7 @@ pub(super) mod operation;
 mod patroni;
 mod pgbackrest;
 pub(super) mod restore;
+mod room;
 mod setup;
 mod standalone;
 pub(super) mod switchover;
@@ -20,5 +21,8 @@ pub(super) mod upgrade;
 /// It is not called `postgres`, so that an import can treat that name like any other role.
 const SUPERUSER: &str = "regrow";
 const REPLICATION_USER: &str = "regrow_replication";
+/// The lines of initdb's `postgresql.conf` that an app can notice.
+const BASE_PARAMETERS: &str =
+    "timezone = 'UTC'\nlog_timezone = 'UTC'\ndefault_text_search_config = 'pg_catalog.english'\n";
 /// In memory, and private to each instance and each command. So its sockets need no password.
 const RUN_FOLDER: &str = "/run/postgresql";

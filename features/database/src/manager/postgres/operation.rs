@@ -5,7 +5,7 @@
 
 use super::client::Leader;
 use super::folders::{MemberFolder, remove_folder, until_full};
-use super::patroni;
+use super::{patroni, room};
 use crate::decide::history::{GenerationId, History, Operation, Period, Stage};
 use crate::decide::settings::{Archive, Settings};
 use crate::manager::context::Manager;
@@ -15,7 +15,8 @@ use regrow_agent::json_key::put;
 use regrow_client::exit::say;
 use regrow_node::clock::now;
 use regrow_store::{
-    Compare, CompareOp, CompareTarget, LeaseGrantRequest, LeaseId, Op, PutRequest, Revision, Store, TxnRequest,
+    Compare, CompareOp, CompareTarget, DeleteRangeRequest, LeaseGrantRequest, LeaseId, Op, PutRequest, Revision, Store,
+    TxnRequest,
 };
 use std::path::PathBuf;
 use std::time::Duration;
@@ -180,6 +181,20 @@ impl<'a> Running<'a> {
         }
     }
 
+    /// Patroni has taken each replica out of the quorum when it stopped, so none could take over if this node were lost now.
+    pub(super) async fn restore_quorum(&self, id: GenerationId) -> Result<(), ManagerError> {
+        if !patroni::is_strict(self.manager, self.settings, id).await? {
+            return Ok(());
+        }
+        let keys = &self.manager.store.keys;
+        let quorum = patroni::cautious_quorum(&self.manager.instance, self.settings);
+        let changes = vec![
+            Op::Put(put(keys.of_patroni(id, "sync"), &quorum)),
+            Op::DeleteRange(DeleteRangeRequest::key(keys.of_patroni(id, "failsafe"))),
+        ];
+        if self.transact(self.holds_lease(), changes).await? { Ok(()) } else { Err(ManagerError::LeaseLost) }
+    }
+
     async fn prepare(
         &self,
         fill: impl AsyncFnOnce(&Running<'_>) -> Result<u32, ManagerError>,
@@ -192,6 +207,7 @@ impl<'a> Running<'a> {
         let synced = tokio::task::spawn_blocking(move || Ok(rustix::fs::syncfs(folder)?)).await;
         synced.unwrap_or_else(|error| Err(error.into())).map_err(cannot("sync", &workspace))?;
         if self.history.as_ref().is_some_and(|history| !history.is_lost) {
+            room::check_replicas(self.manager, self.settings, &self.data()).await?;
             flush_if_possible(self.manager, self.settings).await;
         }
         Ok(version)

@@ -2,8 +2,8 @@
 
 use super::certificates::{KEY, SERVER_CERTIFICATE};
 use super::folders::{MemberFolder, update_private};
-use super::{REPLICATION_USER, RUN_FOLDER, SUPERUSER, pgbackrest};
-use crate::decide::history::Period;
+use super::{BASE_PARAMETERS, REPLICATION_USER, RUN_FOLDER, SUPERUSER, pgbackrest};
+use crate::decide::history::{GenerationId, Period};
 use crate::decide::settings::{Archive, Settings};
 use crate::manager::context::Manager;
 use crate::manager::error::ManagerError;
@@ -14,19 +14,21 @@ use http::HeaderValue;
 use http::header::{AUTHORIZATION, CONTENT_TYPE};
 use regrow_http::tls::Tls;
 use regrow_http::{Request, Response, Target, authority};
+use regrow_model::InstanceId;
 use regrow_model::spec::Engine;
 use serde_json::{Value, json};
 use std::time::Duration;
 use tokio::process::Child;
 
 const CONFIG: &str = "/run/postgresql/patroni.yml";
+const BASE_CONFIG: &str = "/run/postgresql/base.conf";
 const API_USER: &str = "regrow";
 const RESPONSE_BYTES_MAX: usize = 4_096;
 /// A switchover responds when it has ended.
 const RESPONSE_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// Writes this member's configuration, and returns whether it has changed.
-pub(super) fn configure(manager: &Manager, settings: &Settings, period: Period) -> Result<bool, ManagerError> {
+pub(super) async fn configure(manager: &Manager, settings: &Settings, period: Period) -> Result<bool, ManagerError> {
     let ports = settings.ports();
     let api = authority(&manager.address, ports.failover);
     let server = authority(&manager.address, ports.server);
@@ -49,6 +51,7 @@ pub(super) fn configure(manager: &Manager, settings: &Settings, period: Period) 
             "connect_address": server,
             "data_dir": MemberFolder(&manager.data).generation(period.id),
             "bin_dir": runtime::programs(Engine::Postgres, period.version)?,
+            "custom_conf": BASE_CONFIG,
             "pgpass": format!("{RUN_FOLDER}/pgpass"),
             "use_unix_socket": true,
             "authentication": {
@@ -66,7 +69,23 @@ pub(super) fn configure(manager: &Manager, settings: &Settings, period: Period) 
             "parameters": parameters(manager, settings, period)?,
         },
     });
-    update_private(CONFIG.as_ref(), &config.to_string())
+    // If Patroni promotes a member that has no replica, it removes its own value of this parameter, even in strict mode.
+    let is_strict = is_strict(manager, settings, period.id).await?;
+    let guard = if is_strict { "synchronous_standby_names = 'ANY 1 (*)'\n" } else { "" };
+    let has_base_changed = update_private(BASE_CONFIG.as_ref(), &format!("{BASE_PARAMETERS}{guard}"))?;
+    Ok(update_private(CONFIG.as_ref(), &config.to_string())? || has_base_changed)
+}
+
+/// Whether no commit is acknowledged before a replica has it.
+pub(super) async fn is_strict(manager: &Manager, settings: &Settings, id: GenerationId) -> Result<bool, ManagerError> {
+    let stored: Option<Value> = manager.store.get(manager.store.keys.of_patroni(id, "config")).await?;
+    Ok(settings.is_replicated() && stored.is_some_and(|config| config["synchronous_mode_strict"] == true))
+}
+
+/// The key `sync` with which a failover needs all other members. One of them has each commit of a strict primary.
+pub(super) fn cautious_quorum(primary: &InstanceId, settings: &Settings) -> Value {
+    let replicas = Vec::from_iter(settings.members.keys().filter(|member| *member != primary).map(ToString::to_string));
+    json!({"leader": primary, "quorum": replicas.len().saturating_sub(1), "sync_standby": replicas.join(",")})
 }
 
 pub(super) fn start() -> Result<Child, ManagerError> {

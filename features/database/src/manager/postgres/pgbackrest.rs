@@ -87,7 +87,9 @@ pub(super) fn configure_member(manager: &Manager, settings: &Settings) -> Result
 
 pub(super) fn configure_archive(manager: &Manager, settings: &Settings) -> Result<(), ManagerError> {
     let path = format!("repo1-path={}", repository(manager).display());
-    let options = [&path, "repo1-retention-full=2", "repo1-bundle=y", "start-fast=y"].map(str::to_owned);
+    let retention = ["repo1-retention-full-type=time", "repo1-retention-full=7"];
+    let options =
+        Vec::from_iter([&path, "repo1-bundle=y", "start-fast=y"].into_iter().chain(retention).map(str::to_owned));
     configure(manager, settings.ports().archive, &options)
 }
 

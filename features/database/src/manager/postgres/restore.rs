@@ -50,7 +50,8 @@ pub(super) async fn prepare(
     let found = match at {
         Some(moment) => history.at(moment).and_then(with_backups),
         // The copy of the archive can be older than that of the history.
-        None => history.periods().find_map(with_backups),
+        None if history.is_lost => history.periods().find_map(with_backups),
+        None => with_backups(history.current),
     };
     let (period, stanza) = found.ok_or(ManagerError::NoBackup)?;
     let usable = stanza.backups.iter().rev().filter(|backup| at.is_none_or(|moment| backup.ended <= moment));
@@ -90,7 +91,7 @@ pub(super) async fn recover(
     let server = &standalone.server;
     // Without a target, PostgreSQL takes a missing segment for the end of the log.
     if let Some(last) = stanza.last_segment.as_ref().filter(|_| at.is_none()) {
-        let replayed = server.query("select pg_walfile_name(pg_last_wal_replay_lsn() + 1)").await?;
+        let replayed = server.query("select pg_walfile_name(pg_last_wal_replay_lsn() - 1)").await?;
         if position(&replayed) < position(last) {
             standalone.stop().await?;
             return Err(ManagerError::Gap);

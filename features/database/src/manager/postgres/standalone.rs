@@ -2,7 +2,7 @@
 
 use super::client::Server;
 use super::folders::write_private;
-use super::{RUN_FOLDER, SUPERUSER, pgbackrest};
+use super::{BASE_PARAMETERS, RUN_FOLDER, SUPERUSER, pgbackrest};
 use crate::manager::error::{ManagerError, cannot};
 use crate::manager::program;
 use regrow_sys::file::if_exists;
@@ -40,9 +40,8 @@ pub(super) async fn initdb(version: u32, data: &Path) -> Result<(), ManagerError
 
 /// Takes Patroni's configuration out of a copy of a member's data.
 pub(super) fn remove_patroni(data: &Path) -> Result<(), ManagerError> {
-    let original = data.join("postgresql.base.conf");
-    if_exists(fs::rename(&original, data.join("postgresql.conf"))).map_err(cannot("rename", &original))?;
-    for name in ["postgresql.base.conf.backup", "postgresql.conf.backup", "patroni.dynamic.json", "standby.signal"] {
+    write_private(&data.join("postgresql.conf"), BASE_PARAMETERS)?;
+    for name in ["postgresql.conf.backup", "patroni.dynamic.json", "standby.signal"] {
         let file = data.join(name);
         if_exists(fs::remove_file(&file)).map_err(cannot("delete", &file))?;
     }

@@ -39,6 +39,7 @@ async fn prepare(
     // No replica can take over from here on.
     own_leader(manager, settings).await?;
     running.stop_members(Stage::AllStopped).await?;
+    running.restore_quorum(old.id).await?;
     let original = MemberFolder(&manager.data).generation(old.id);
     check_stopped(old.version, &original).await?;
 

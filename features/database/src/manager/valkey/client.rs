@@ -45,9 +45,14 @@ pub(in crate::manager) async fn import(manager: &Manager, settings: &Settings) -
     let source = std::env::var(SOURCE_VARIABLE).map_err(|_| ManagerError::NeedsUrl)?;
     let primary = authority(&primary_known_at(manager, settings, &manager.address).await?, settings.ports().server);
     let target = format!("redis://{ADMIN_USER}:{}@{primary}", manager.credentials.superuser().expose());
+    let Err(error) = migrate(&source, &target, "replication").await else { return Ok(()) };
+    say(format!("{error}\nHosted servers refuse replication, so the next attempt reads key by key."));
+    migrate(&source, &target, "scan").await
+}
+
+async fn migrate(source: &str, target: &str, way: &str) -> Result<(), ManagerError> {
     let state = format!("/tmp/import-{:x}", regrow_sys::random::random());
-    // Hosted servers refuse replication.
-    let words = ["migrate", "--once", "--by", "scan", "--from", &source, "--to", &target, "--state", &state];
+    let words = ["migrate", "--once", "--by", way, "--from", source, "--to", target, "--state", &state];
     let toolbox = Toolbox::try_parse_from(words).map_err(|_| ManagerError::SourceUrl)?;
     let result = regrow_redis::cli::run(toolbox.command, &mut Io::standard()).await;
     let _ = std::fs::remove_dir_all(state);
@@ -83,7 +88,7 @@ pub(in crate::manager) async fn switchover(
 async fn ask_for_failover(manager: &Manager, settings: &Settings) -> Result<(), ManagerError> {
     let own = Address::new(manager.address.as_str(), settings.ports().failover);
     let mut sentinel = sentinel_dialer(manager).connect(&own).await?;
-    Ok(sentinel.ok(&Command::of("SENTINEL", ["FAILOVER", MONITORED_NAME, "COORDINATED"])).await?)
+    Ok(sentinel.ok(&Command::new("SENTINEL").args(["FAILOVER", MONITORED_NAME, "COORDINATED"])).await?)
 }
 
 async fn cli(manager: &Manager, settings: &Settings, is_admin: bool) -> Result<tokio::process::Command, ManagerError> {

@@ -7,13 +7,16 @@ use crate::manager::error::{ManagerError, cannot};
 use regrow_model::InstanceId;
 use regrow_sys::file;
 use serde_json::json;
+use sha2::{Digest, Sha256};
 
 pub(super) const SERVER_FILE: &str = "/run/valkey/valkey.conf";
 pub(super) const SENTINEL_FILE: &str = "/run/valkey/sentinel.conf";
 
-/// The app may use all commands but those that would undo the replication or the persistence.
+pub(super) const REPLICA_PRIORITY: u8 = 100;
+
+/// The app may use all commands but those that would undo the replication or the persistence, or show a password.
 const APP_PERMISSIONS: &str =
-    "~* &* +@all -replicaof -slaveof -failover -shutdown -acl -config|set -config|rewrite -sync -psync +acl|whoami";
+    "~* &* +@all -replicaof -slaveof -failover -shutdown -acl -config -sync -psync +acl|whoami";
 
 /// `primary`: its address.
 pub(super) fn write(manager: &Manager, settings: &Settings, primary: &str) -> Result<(), ManagerError> {
@@ -26,10 +29,16 @@ pub(super) fn write(manager: &Manager, settings: &Settings, primary: &str) -> Re
     Ok(())
 }
 
-/// The rules of ACL that give the default user exactly the passwords of the settings.
+/// The rules of ACL that give the default user exactly the passwords of the settings. They are hashed, because an error
+/// repeats its command.
 pub(super) fn app_passwords(manager: &Manager, settings: &Settings) -> Vec<String> {
-    let passwords = settings.logins.iter().map(|login| format!(">{}", manager.credentials.login(*login).expose()));
+    let hash = |login: &u32| Sha256::digest(manager.credentials.login(*login).expose());
+    let passwords = settings.logins.iter().map(|login| format!("#{}", hex::encode(hash(login))));
     std::iter::once("resetpass".to_owned()).chain(passwords).collect()
+}
+
+pub(super) fn is_empty(manager: &Manager) -> bool {
+    !manager.data.join("appendonlydir").exists()
 }
 
 fn server(manager: &Manager, settings: &Settings, primary: &str) -> Result<Vec<String>, ManagerError> {
@@ -49,8 +58,8 @@ fn server(manager: &Manager, settings: &Settings, primary: &str) -> Result<Vec<S
         format!("user {ADMIN_USER} on >{} ~* &* +@all", admin.expose()),
         format!("primaryuser {ADMIN_USER}"),
         format!("primaryauth {}", admin.expose()),
-        // The lowest slot takes over, because it stays when the database shrinks.
-        format!("replica-priority {}", manager.instance.slot + 1),
+        // Sentinel compares the priorities before the offsets, so all have the same. It never promotes one with 0.
+        format!("replica-priority {}", if is_empty(manager) { 0 } else { REPLICA_PRIORITY }),
         "repl-diskless-sync-delay 0".to_owned(),
         // A primary that is cut off stops taking writes.
         format!("min-replicas-to-write {}", u8::from(settings.is_replicated())),

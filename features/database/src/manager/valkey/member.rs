@@ -69,9 +69,8 @@ async fn first_primary(manager: &Manager, settings: &Settings) -> Result<String,
     let by_record = recorded.iter().chain([&first]).find_map(|member| settings.members.get(member));
     let primary = found.or(by_record.cloned()).ok_or(ManagerError::NoPrimary)?;
     // Its replicas would copy its empty data.
-    let is_empty = !manager.data.join("appendonlydir").exists();
     if primary == manager.address
-        && is_empty
+        && config::is_empty(manager)
         && recorded.is_some()
         && settings.is_replicated()
         && is_any_other_up(manager, settings).await
@@ -133,13 +132,14 @@ async fn apply_settings(manager: &Manager, role: Role) -> Result<(), ManagerErro
     let store = &manager.store;
     let settings = &store.settings().await?;
     let mut server = server_at(manager, settings, &manager.address).await?;
-    server.ok(&Command::of("ACL", ["SETUSER", "default"]).args(config::app_passwords(manager, settings))).await?;
+    server.ok(&Command::new("ACL").args(["SETUSER", "default"]).args(config::app_passwords(manager, settings))).await?;
+    server.ok(&Command::new("CONFIG").args(["SET", "replica-priority"]).number(config::REPLICA_PRIORITY)).await?;
     let info = server.info().await?;
     // A single instance that grows must not refuse writes while its first replica copies the data.
     let lag_bytes = lag_bytes(settings, &info);
     if !settings.is_replicated() || role == Role::Replica || !lag_bytes.is_empty() {
         let replicas = u8::from(settings.is_replicated());
-        server.ok(&Command::of("CONFIG", ["SET", "min-replicas-to-write"]).number(replicas)).await?;
+        server.ok(&Command::new("CONFIG").args(["SET", "min-replicas-to-write"]).number(replicas)).await?;
     }
     set_quorum(manager, settings).await?;
     if role != Role::Primary {
@@ -159,12 +159,12 @@ async fn apply_settings(manager: &Manager, role: Role) -> Result<(), ManagerErro
 async fn set_quorum(manager: &Manager, settings: &Settings) -> Result<(), ManagerError> {
     let own = Address::new(manager.address.as_str(), settings.ports().failover);
     let mut sentinel = sentinel_dialer(manager).connect(&own).await?;
-    let state = sentinel.call(&Command::of("SENTINEL", ["PRIMARY", MONITORED_NAME])).await?;
+    let state = sentinel.call(&Command::new("SENTINEL").args(["PRIMARY", MONITORED_NAME])).await?;
     let mut fields = state.array().unwrap_or_default().chunks_exact(2);
     let current = fields.find(|field| field[0].text() == Some("quorum")).and_then(|field| field[1].text());
     let wanted = config::quorum(settings).to_string();
     if current != Some(&wanted) {
-        sentinel.ok(&Command::of("SENTINEL", ["SET", MONITORED_NAME, "quorum", &wanted])).await?;
+        sentinel.ok(&Command::new("SENTINEL").args(["SET", MONITORED_NAME, "quorum", &wanted])).await?;
     }
     Ok(())
 }

@@ -10,6 +10,7 @@ use crate::decide::settings::Settings;
 use regrow_model::InstanceId;
 use regrow_redis_client::address::Address;
 use regrow_redis_client::connection::{Connection, Dialer};
+use regrow_redis_client::resp::Command;
 use regrow_redis_client::url::Credentials;
 use std::time::Duration;
 
@@ -35,7 +36,7 @@ fn sentinel_dialer(manager: &Manager) -> Dialer {
 async fn primary_known_at(manager: &Manager, settings: &Settings, address: &str) -> Result<String, ManagerError> {
     let sentinel = Address::new(address, settings.ports().failover);
     let mut connection = sentinel_dialer(manager).connect(&sentinel).await?;
-    let request = regrow_redis_client::resp::Command::of("SENTINEL", ["GET-PRIMARY-ADDR-BY-NAME", MONITORED_NAME]);
+    let request = Command::new("SENTINEL").args(["GET-PRIMARY-ADDR-BY-NAME", MONITORED_NAME]);
     let response = connection.call(&request).await?;
     let host = response.array().and_then(|parts| parts.first()?.text());
     host.map(str::to_owned).ok_or(ManagerError::NoPrimary)
