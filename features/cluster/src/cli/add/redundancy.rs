@@ -18,7 +18,7 @@ pub(super) const MEMBERS: usize = 3;
 /// Longer than the lease of a move that was killed.
 const WAIT_MAX: Duration = Duration::from_secs(60);
 
-const ONE_COPY: &str = "The data of your apps does not: a database or a volume has one copy, on one node.\n\
+const ONE_COPY: &str = "With three nodes, `regrow db add` replicates a database. Other data has one copy, on one node.\n\
     `regrow backup ls` shows its backups, and `backups.to` in the cluster's spec sends them off-site.";
 
 /// The closing words for the user.
