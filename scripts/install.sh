@@ -65,12 +65,21 @@ for_builds() {
     )
 }
 
+# The lists are those of features/database/src/install/recipe.rs.
+for_databases() {
+    local patroni=python=3.13,pip,setuptools,psycopg2=2,psutil,pyyaml,urllib3=2,dnspython,python-dateutil
+    local pgbackrest=bzip2,libxml2-devel,lz4-c,openssl=3,yaml,zlib,zstd
+    local servers="postgresql=16,pgvector postgresql=17,pgvector valkey-server=9"
+    extras+=("database-channel database_mirror $servers $patroni,$pgbackrest gcc=13,meson,ninja,pkg-config restic=0.18 python=3.13 uv")
+    extras+=("patroni pypi tests/python/patroni.txt")
+}
+
 for_long_scenarios() {
     for_test
     for_builds
+    for_databases
     extras+=("build-npm npm_cache express@5 vite@6 next@15")
     extras+=("restic-channel conda_mirror restic=0.18" "seaweedfs conda seaweedfs")
-    extras+=("patroni pypi tests/python/patroni.txt")
     packages+=(ruby-sinatra ruby-webrick)
     packages+=(bazel-bootstrap fuse3 gocryptfs icinga2-bin icinga2-ido-mysql)
 }
@@ -100,6 +109,8 @@ bench)
     extras=("consul conda consul" "nomad conda nomad" "opensearch conda opensearch=3" "restic conda restic=0.18" "traefik conda traefik")
     packages+=(postgresql python3-pip)
     for_builds
+    for_databases
+    extras+=("postgres-17 conda postgresql=17")
     ;;
 package) packages=(binutils dpkg-dev rpm) ;;
 *) echo "install.sh: $target is not run, check, test, test-all, soak, bench or package" >&2 && exit 2 ;;
@@ -128,6 +139,15 @@ from_conda() { # FOLDER PACKAGE
 from_conda_mirror() { # FOLDER PACKAGES…: a channel for nodes without a network
     command -v micromamba >/dev/null || { echo "micromamba, which installs from conda-forge, is not on the PATH" && return 1; }
     as_root /usr/bin/python3 scripts/conda_mirror.py "$@"
+}
+
+# Debian's archive has the source of pgBackRest unchanged, beside its packages.
+from_database_mirror() { # FOLDER PACKAGES…: the same with the files that features/database/src/install/postgres.sh downloads
+    local package
+    package=$(apt-get download --print-uris pgbackrest | cut -d "'" -f 2)
+    from_conda_mirror "$@" &&
+        as_root /usr/bin/python3 -m pip download -q --no-deps -d "$1/sources" patroni==4.1.6 python-etcd==0.4.5 &&
+        as_root /usr/lib/apt/apt-helper download-file "${package%/*}/pgbackrest_2.55.1.orig.tar.gz" "$1/sources/pgbackrest-2.55.1.tar.gz"
 }
 
 from_npm() { # FOLDER PACKAGE

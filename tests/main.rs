@@ -14,6 +14,7 @@ mod chat;
 mod cluster;
 mod confd;
 mod data;
+mod databases;
 mod delivery;
 mod deploy;
 mod docker;

@@ -6,7 +6,7 @@ from shop.models import Order
 
 def orders(request: HttpRequest) -> HttpResponse:
     if request.method == "POST":
-        Order.objects.create()
+        return HttpResponse(f"order {Order.objects.create().pk}\n")
     return HttpResponse(f"{Order.objects.filter(is_shipped=True).count()} orders shipped\n")
 
 
