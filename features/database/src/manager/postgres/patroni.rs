@@ -38,7 +38,12 @@ pub(super) async fn configure(manager: &Manager, settings: &Settings, period: Pe
         "name": manager.instance,
         "namespace": manager.store.keys.patroni_namespace(),
         "scope": period.id.to_string(),
-        "log": {"format": "patroni: %(levelname)s: %(message)s", "deduplicate_heartbeat_logs": true},
+        "log": {
+            "format": "patroni: %(levelname)s: %(message)s",
+            "deduplicate_heartbeat_logs": true,
+            // While PostgreSQL is down, it would log a line for each check.
+            "loggers": {"patroni.postgresql.connection": "WARNING"},
+        },
         "watchdog": {"mode": "off"},
         "etcd3": store_section(manager)?,
         "restapi": {
@@ -158,6 +163,9 @@ fn parameters(manager: &Manager, settings: &Settings, period: Period) -> Result<
         "log_checkpoints": "off",
         "log_lock_waits": "on",
         "random_page_cost": 1.1,
+        // A primary that is cut off cannot shut down, and so cannot become a replica, until it has given up on its replicas.
+        "wal_sender_timeout": "10s",
+        "wal_receiver_timeout": "10s",
         // The clients of a lost node must not keep their locks for hours.
         "tcp_keepalives_idle": 30,
         "tcp_keepalives_interval": 10,

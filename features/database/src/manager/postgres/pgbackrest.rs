@@ -188,6 +188,10 @@ fn configure(manager: &Manager, server_port: u16, options: &[String]) -> Result<
         "log-level-file=off".to_owned(),
         "log-level-stderr=warn".to_owned(),
         "log-timestamp=n".to_owned(),
+        // A primary that loses power in the middle of a segment must not keep the archive's lock.
+        "tcp-keep-alive-idle=30".to_owned(),
+        "tcp-keep-alive-interval=10".to_owned(),
+        "tcp-keep-alive-count=3".to_owned(),
         format!("lock-path={RUN_FOLDER}/locks"),
         format!("spool-path={RUN_FOLDER}/spool"),
         format!("tls-server-address={}", manager.address),

@@ -52,7 +52,7 @@ pub(in crate::manager) async fn import(manager: &Manager, settings: &Settings) -
 
 async fn migrate(source: &str, target: &str, way: &str) -> Result<(), ManagerError> {
     let state = format!("/tmp/import-{:x}", regrow_sys::random::random());
-    let words = ["migrate", "--once", "--by", way, "--from", source, "--to", target, "--state", &state];
+    let words = ["migrate", "--once", "--yes", "--by", way, "--from", source, "--to", target, "--state", &state];
     let toolbox = Toolbox::try_parse_from(words).map_err(|_| ManagerError::SourceUrl)?;
     let result = regrow_redis::cli::run(toolbox.command, &mut Io::standard()).await;
     let _ = std::fs::remove_dir_all(state);
