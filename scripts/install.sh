@@ -70,7 +70,7 @@ for_databases() {
     local patroni=python=3.13,pip,setuptools,psycopg2=2,psutil,pyyaml,urllib3=2,dnspython,python-dateutil
     local pgbackrest=bzip2,libxml2-devel,lz4-c,openssl=3,yaml,zlib,zstd
     local servers="postgresql=16,pgvector postgresql=17,pgvector valkey-server=9"
-    extras+=("database-channel database_mirror $servers $patroni,$pgbackrest gcc=13,meson,ninja,pkg-config restic=0.18 python=3.13 uv")
+    extras+=("database-channel database_mirror $servers $patroni,$pgbackrest gcc=13,meson,ninja,pkg-config restic=0.18 python=3.12 uv")
     extras+=("patroni pypi tests/python/patroni.txt")
 }
 

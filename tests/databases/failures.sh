@@ -14,7 +14,7 @@ start_writers() { # VARIABLE=VALUE…
     URL=$(regrow shell web -- printenv DATABASE_URL 2>/dev/null </dev/null)
     export URL
     for host in "${HOSTS[@]}"; do
-        address=$(regrow status --json | jq -er ".services[].endpoints[] | select(.node == \"n$host\").address | split(\":\")[0]")
+        address=$(on "$host" ss -Hltn 'sport = 15432' | grep -oP '[\d.]+(?=:15432)')
         start "$host" "$TOP/app$host" env "$@" "$PYTHON" "$REPOSITORY/tests/databases/writer.py"
         start "$host" "$TOP/direct$host" env "$@" "$PYTHON" "$REPOSITORY/tests/databases/writer.py" "$address" 15432
     done
@@ -55,7 +55,7 @@ start_mirror
 for host in "${HOSTS[@]}"; do switch_on "$host"; done
 create_cluster "${HOSTS[@]}"
 idle_app '{db: postgres}'
-sed -i 's/web: {/web: {size: 3, /' regrow.yaml
+sed -i 's/web: {/web: {placement: {per_node: 1}, /' regrow.yaml
 regrow deploy
 sql 'create table commits (id uuid primary key)'
 start_writers

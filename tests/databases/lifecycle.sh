@@ -44,7 +44,7 @@ soon is_whole
 soon is_whole cache
 soon has 'ANY 1' sql 'show synchronous_standby_names'
 has_data
-has 'database: postgres 17.*shop-db-. is 0 B behind' regrow explain shop-db
+has 'database: postgres 17.*shop-db-. is 0 B behind' regrow explain group/shop-db
 
 echo '--- a primary that restarts without replicas acknowledges nothing'
 host=$(primary_host)
@@ -54,7 +54,7 @@ is_promoted_since() { local new && new=$(timeline) && [ "$new" != "$1" ]; }
 before=$(timeline)
 signal_replicas STOP
 patiently has 'ANY 1 \(\*\)' sql 'show synchronous_standby_names'
-inside "$host" "pkill -KILL -f '^(/runtime/postgres|postgres: )'"
+inside "$host" "pkill -KILL -f '^(/runtime/p|postgres: )'"
 patiently is_promoted_since "$before"
 exits 124 timeout 8 regrow db shell -- -c 'create table lonely ()' </dev/null
 signal_replicas CONT

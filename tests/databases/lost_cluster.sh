@@ -1,12 +1,12 @@
 #!/bin/bash
 # A cluster is destroyed, and one command on a new machine brings back its PostgreSQL and its Valkey from S3. The rows are newer than the
-# last backup by pgBackRest and than the last backup of the store, so they come from the regular copy of the write-ahead log.
+# last backup by pgBackRest, so they come from the regular copy of the write-ahead log.
 # shellcheck source=tests/databases/lib.sh
 . "$REPOSITORY/tests/databases/lib.sh"
 # shellcheck source=tests/backups/s3.sh
 . "$REPOSITORY/tests/backups/s3.sh"
 
-archive_copies() { regrow backup ls shop-db-archive --json | jq '[.. | objects | select(has("id") and has("at"))] | length'; }
+archive_copies() { regrow backup ls --group shop-db-archive --json | jq '[.. | objects | select(has("id") and has("at"))] | length'; }
 has_more_copies_than() { [ "$(archive_copies)" -gt "$1" ]; }
 
 start_s3 1
@@ -32,6 +32,8 @@ as_app "insert into customers values ('Bo')"
 copies=$(archive_copies)
 for _ in {1..7}; do soon has_more_copies_than "$copies" && break; done
 has_more_copies_than "$copies"
+# A restore finds that copy by the next backup of the store.
+patiently has 'cluster +[0-9]+s ago' regrow status
 
 echo '--- all is destroyed'
 cd ..

@@ -28,12 +28,12 @@ authority 1 3600
 curl -fs -d '{"ip": "10.77.0.2"}' http://127.0.0.1:8055/set-default-ipv4
 echo '10.77.0.2 shop.example.com' >>hosts
 rent 2 3 4
+for host in 2 3 4; do inside $host 'echo 10.77.0.2 shop.example.com >>/etc/hosts'; done
 sh -c "$(readme 1)"
 
 # These machines reach neither conda-forge, nor PyPI, nor Let's Encrypt.
-cluster=$(regrow status --json | jq -r .cluster)
 cat >regrow.yaml <<END
-cluster: $cluster
+cluster: prod
 runtimes: {mirror: '$MIRROR/conda'}
 proxy: {acme: {directory: 'https://10.77.0.1:14000/dir', ca: pebble.pem}}
 END
@@ -41,7 +41,7 @@ regrow apply
 cp -r "$REPOSITORY/examples/shop" .
 cd shop
 rm regrow.yaml postgres.sh
-printf -- '--index-url %s/pypi\n--trusted-host 10.77.0.1\n' $MIRROR >>requirements.txt
+echo "index-url = '$MIRROR/pypi'" >uv.toml
 
 sh -c "$(readme 2)"
 soon is '0 orders shipped' sh -c "$(readme 3) --no-progress-meter"
@@ -62,6 +62,7 @@ has 'shop-db .*postgres 17.* 1 change of the primary' regrow status
 
 echo '--- a new machine'
 (cd .. && rent 5)
+regrow node remove "n$lost"
 regrow node add root@10.77.0.5
 for _ in {1..9}; do soon is_whole && break; done
 is_whole

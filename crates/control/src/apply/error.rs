@@ -15,6 +15,9 @@ pub enum OrderError {
     /// A deploy refuses it.
     #[error(transparent)]
     Deploy(#[from] crate::features::app::error::DeployError),
+    /// It does not fit the databases of apps.
+    #[error(transparent)]
+    Database(#[from] crate::features::database::DatabaseError),
     /// It does not fit the secrets.
     #[error(transparent)]
     Secret(#[from] crate::features::secret::SecretError),

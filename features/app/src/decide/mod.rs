@@ -6,6 +6,8 @@
 pub mod built;
 pub(crate) mod carry_over;
 mod copy;
+#[cfg(test)]
+mod database_tests;
 pub mod default_spec;
 pub mod error;
 pub mod files;

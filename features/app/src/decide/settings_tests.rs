@@ -8,7 +8,7 @@ use regrow_model::spec::{EnvironmentValue, Group};
 use serde_json::json;
 
 impl Shop {
-    fn push_spec(&mut self, spec: &str) {
+    pub(super) fn push_spec(&mut self, spec: &str) {
         self.push_files(files(&format!("app: shop, {spec}"), &[]), true).pass(60);
     }
 
@@ -19,7 +19,7 @@ impl Shop {
         self.pass(60);
     }
 
-    fn amend(&mut self, change: serde_json::Value) {
+    pub(super) fn amend(&mut self, change: serde_json::Value) {
         let change: SettingsChange = serde_json::from_value(change).expect("a change");
         let id = CommitId::of_amendment(&change, &self.world.cause());
         let info = CommitInfo {
@@ -32,7 +32,7 @@ impl Shop {
         self.operate(Operation::Amend(info, Default::default()));
     }
 
-    fn group(&self, group: &str) -> &Group {
+    pub(super) fn group(&self, group: &str) -> &Group {
         &self.world.view.groups[&name(group)].spec
     }
 

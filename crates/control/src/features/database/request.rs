@@ -2,7 +2,6 @@
 
 use super::error::DatabaseError;
 use crate::apply::OrderError;
-use crate::features::app::error::DeployError;
 use crate::features::secret;
 use regrow_model::database::{DatabasePorts, DatabaseRecord, DatabaseReport};
 use regrow_model::event::{Draft, EventKind};
@@ -68,7 +67,7 @@ impl Request {
 
 impl Registration {
     fn work_out(&self, view: &View, name: &Name, now: Time) -> Result<Recorded, OrderError> {
-        let record = self.record(view, name).map_err(DeployError::from)?;
+        let record = self.record(view, name)?;
         let mut new_secrets = self.secrets.clone();
         new_secrets.retain(|secret, _| !view.secrets.contains_key(secret));
         let mut recorded = secret::variables::store(view, &self.app, &new_secrets, now)?;
