@@ -36,6 +36,7 @@ recovers() {
     writes_again
     for _ in {1..8}; do soon is_whole && break; done
     is_whole
+    patiently lacks 'store member|failed for' regrow status
 }
 
 power() { cut_power "$1" && lasts && switch_on "$1"; }
@@ -43,8 +44,8 @@ partition() { drop_sent "$1" && drop_received "$1" && lasts && plug "$1"; }
 mute() { drop_sent "$1" && lasts && plug "$1"; }
 deaf() { drop_received "$1" && lasts && plug "$1"; }
 pause() { signal_all STOP "$1" && lasts && signal_all CONT "$1"; }
-# A new segment of the write-ahead log needs room.
-full_disk() { fill_disk "$1" && { (sql 'create table if not exists bulk (n int); truncate bulk; insert into bulk select generate_series(1, 500000)' &>/dev/null &); lasts; } && lasts && free_disk "$1"; }
+# The files of a table have room for some more seconds of commits.
+full_disk() { fill_disk "$1" && sleep 10 && lasts && free_disk "$1"; }
 all_off() { cut_power "${HOSTS[@]}" && for host in "${HOSTS[@]}"; do switch_on "$host"; done; }
 drain() { regrow node drain "n$1" --wait 3m && lasts && regrow node ready "n$1"; }
 upgrade() { regrow db upgrade; }

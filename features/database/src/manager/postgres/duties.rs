@@ -136,7 +136,7 @@ impl Duties {
         };
         store.put(store.keys.primary_report(), &report).await?;
         self.has_reported = true;
-        Ok(())
+        room::hand_over_if_full(manager, settings, report.lag_bytes.keys()).await
     }
 
     async fn set_up(
