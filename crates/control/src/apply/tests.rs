@@ -283,6 +283,7 @@ routes: {routes: {port: 81, service: services}}
         "copies",
         "build",
         "builder",
+        "databases",
         "packages",
         "environment",
         "release",
