@@ -1,4 +1,4 @@
-//! What the managers tell the leader, and its sum in the database's record.
+//! The managers' reports to the leader, and their sum in the database's record.
 
 use super::history::{GenerationId, History};
 use super::settings::{Archive, Settings};

@@ -1,4 +1,4 @@
-//! What the leader tells the managers of a database. A change restarts none of them.
+//! The settings that the leader writes for the managers of a database. A change restarts none of them.
 
 use regrow_model::app::{App, Release};
 use regrow_model::database::{AppDatabase, DatabasePorts, DatabaseRecord, archive_group, login_secret};

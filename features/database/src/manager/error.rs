@@ -28,6 +28,8 @@ pub(crate) enum ManagerError {
     Ended { program: &'static str, status: ExitStatus },
     #[error("{0} has not responded in time")]
     Timeout(&'static str),
+    #[error("cannot reach Patroni: {0}")]
+    Patroni(Box<dyn std::error::Error + Send + Sync>),
     #[error("cannot make a certificate: {0}")]
     Certificate(#[from] rcgen::Error),
     #[error("cannot read the output of {0}")]

@@ -118,20 +118,19 @@ pub(super) fn shared_config(settings: &Settings, is_strict: bool) -> Value {
     })
 }
 
-/// The error is the reason for which there is no response.
-pub(super) async fn post(manager: &Manager, url: &str, body: &Value) -> Result<Response, String> {
+pub(super) async fn post(manager: &Manager, url: &str, body: &Value) -> Result<Response, ManagerError> {
     let login = format!("{API_USER}:{}", manager.credentials.failover().expose());
     let basic = format!("Basic {}", base64::prelude::BASE64_STANDARD.encode(login));
     let headers = vec![
         (AUTHORIZATION, HeaderValue::try_from(basic).expect("base64 fits into a header")),
         (CONTENT_TYPE, HeaderValue::from_static("application/json")),
     ];
-    let target = Target::url(url).map_err(|error| error.to_string())?;
+    let target = Target::url(url).map_err(|error| ManagerError::Patroni(error.into()))?;
     let request =
         Request { target: &target, method: "POST", headers, body: body.to_string().into(), tls: Tls::with_ca(None) };
     match tokio::time::timeout(RESPONSE_TIME_MAX, regrow_http::send(request, RESPONSE_BYTES_MAX)).await {
-        Ok(response) => response.map_err(|error| error.to_string()),
-        Err(_) => Err("Patroni has not responded in time".to_owned()),
+        Ok(response) => response.map_err(|error| ManagerError::Patroni(error.into())),
+        Err(_) => Err(ManagerError::Timeout("Patroni")),
     }
 }
 

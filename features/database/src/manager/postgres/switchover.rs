@@ -34,7 +34,7 @@ pub(in crate::manager) async fn run(
                 let candidate = preferred.filter(|_| start.elapsed() < PREFERENCE_TIME);
                 let url = patroni::url(settings, &leader.server.host, "/switchover");
                 let response = patroni::post(manager, &url, &json!({"leader": from, "candidate": candidate})).await;
-                refusal = response.map_or_else(|why| why, |response| response.summary());
+                refusal = response.map_or_else(|error| error.to_string(), |response| response.summary());
             }
             Err(_) => {}
         }

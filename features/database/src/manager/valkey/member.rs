@@ -25,7 +25,7 @@ use tokio::sync::watch;
 const DUTY_PERIOD: Duration = Duration::from_secs(5);
 const ROLE_PERIOD: Duration = Duration::from_millis(250);
 
-/// What the checks are told.
+/// The role that this member reports to its checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Role {
     /// It is loading, has no link to its primary, or Sentinel has chosen another one.
