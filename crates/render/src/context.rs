@@ -7,7 +7,7 @@ use super::reads::{ALL_SERVICES, LOOKUP, ONE_KEY, Reads};
 use super::words::Words;
 use regrow_model::lookup::{Answer, Answers, LOOKUPS_MAX, Lookup};
 use regrow_model::observed::EndpointState;
-use regrow_model::primary::Primary;
+use regrow_model::primary::PrimaryState;
 use regrow_model::registry::Registration;
 use regrow_model::{Entry, Key, Name, Revision, Time, View, desired, observed};
 use std::collections::BTreeMap;
@@ -75,7 +75,7 @@ impl Member {
         endpoints: impl Iterator<Item = &'a Entry<observed::Endpoint>>,
     ) -> impl Iterator<Item = Member> {
         let service = view.services.get(name).map(|service| service.value.clone());
-        let primary = Primary::of(view, name);
+        let primary = PrimaryState::of(view, name);
         endpoints.map(move |endpoint| {
             let role = primary.as_ref().and_then(|primary| primary.published_role(endpoint));
             Member::Instance(endpoint.value.clone(), service.clone(), role)

@@ -9,7 +9,7 @@ use crate::status::RegisteredStatus;
 use regrow_model::app::{Source, owner};
 use regrow_model::desired::{Goal, NodeGoal};
 use regrow_model::observed::{EndpointState, Phase};
-use regrow_model::primary::Primary;
+use regrow_model::primary::PrimaryState;
 use regrow_model::registry::Health;
 use regrow_model::{CauseId, InstanceId, Kind, Name, Ref, Standing, Time, View, desired, observed};
 
@@ -160,7 +160,7 @@ fn instance(view: &View, id: &InstanceId, now: Time) -> Option<State> {
     }
     for (_, service, endpoint) in roster.endpoints_of(id) {
         lines.push(format!("in service {service}: {} for {}", endpoint_state(endpoint), ago(endpoint.since, now)));
-        lines.extend(Primary::of(view, service).map(|primary| primary.to_string()));
+        lines.extend(PrimaryState::of(view, service).map(|primary| primary.to_string()));
         for (label, status) in &endpoint.checks {
             let passing = if status.passing { "passes" } else { "fails" };
             let said = status.output.lines().next().map(|line| format!(": {line}")).unwrap_or_default();
@@ -292,7 +292,7 @@ fn service(view: &View, name: &Name, now: Time) -> Option<State> {
     }
     let all = endpoints.map_or(0, |endpoints| endpoints.len()) + registered.len();
     let healthy = view.healthy(name).count() + registered.iter().filter(|it| it.state != Health::Critical).count();
-    let mut lines = Vec::from_iter(Primary::of(view, name).map(|primary| primary.to_string()));
+    let mut lines = Vec::from_iter(PrimaryState::of(view, name).map(|primary| primary.to_string()));
     let mut parts = Vec::new();
     for (id, endpoint) in endpoints.into_iter().flatten() {
         let (address, port, state) = (&endpoint.address, endpoint.port, endpoint_state(endpoint));

@@ -16,7 +16,7 @@ use crate::features::route::{self, ProxyStatus, RouteState, RouteStatus};
 use crate::features::secret::{self, KeyProblem};
 use crate::features::{Roster, condition, group, member};
 use regrow_model::observed::{Inputs, Phase};
-use regrow_model::primary::Primary;
+use regrow_model::primary::PrimaryState;
 use regrow_model::{Digest, Entry, Held, InstanceId, Key, Name, Revision, Standing, Time, View, desired, observed};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -488,7 +488,7 @@ fn group_status(
         healthy: instances.iter().filter(|instance| instance.healthy).count(),
         version: version.map_or_else(|| "-".to_owned(), |version| version.short()),
         rollout: refused.or(rolling),
-        primary_problem: Primary::problem_of_group(view, name).map(|problem| problem.to_string()),
+        primary_problem: PrimaryState::problem_of_group(view, name).map(|problem| problem.to_string()),
         settled: standing.settled,
         watched: standing.watched,
         on_trial: standing.on_trial,

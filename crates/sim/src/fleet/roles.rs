@@ -10,7 +10,7 @@ use regrow_model::desired::Goal;
 use regrow_model::key::{Change, Record};
 use regrow_model::observed::{Moment, Role};
 use regrow_model::plan::CheckTarget;
-use regrow_model::primary::Primary;
+use regrow_model::primary::PrimaryState;
 use regrow_model::spec::{Check, CheckKind};
 use regrow_model::{InstanceId, Name, Observation, Time, View};
 use serde_json::json;
@@ -181,8 +181,8 @@ impl Fleet<'_> {
             return Err(format!("{healthy} instances are healthy, and there are {versions} versions"));
         }
         let real = self.replication.as_ref().and_then(|program| program.primary.as_ref());
-        let recorded = Primary::of(truth, &name(GROUP));
-        if recorded != real.map(|server| Primary::Confirmed(&server.instance)) {
+        let recorded = PrimaryState::of(truth, &name(GROUP));
+        if recorded != real.map(|server| PrimaryState::Confirmed(&server.instance)) {
             return Err(format!("the primary is {real:?}, and the records say {recorded:?}"));
         }
         Ok(())

@@ -4,7 +4,7 @@ use regrow_model::app::App;
 use regrow_model::data::DataState;
 use regrow_model::database::{DatabaseRecord, archive_group};
 use regrow_model::observed::Role;
-use regrow_model::primary::Primary;
+use regrow_model::primary::PrimaryState;
 use regrow_model::{InstanceId, Name, Standing, Time, View};
 use std::time::Duration;
 
@@ -43,7 +43,7 @@ pub(crate) fn archive_move(view: &View, name: &Name, record: &DatabaseRecord, no
         || now < verdict.since.after(delay)
         || is_restoring
         || is_held
-        || !Primary::of(view, name)?.is_confirmed()
+        || !PrimaryState::of(view, name)?.is_confirmed()
     {
         return None;
     }

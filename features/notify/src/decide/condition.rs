@@ -8,7 +8,7 @@ use regrow_control::features::app::{Deploy, is_of_preview};
 use regrow_control::features::{data_backup, pool, route};
 use regrow_model::observed::WorldErrorKind;
 use regrow_model::plan::{Held, Rule};
-use regrow_model::primary::Primary;
+use regrow_model::primary::PrimaryState;
 use regrow_model::registry::{Checks, Health};
 use regrow_model::spec::{Destination, NotifyTarget, Topic};
 use regrow_model::{Kind, Ref, View};
@@ -135,7 +135,7 @@ fn is_unhealthy(view: &View, object: &Ref) -> bool {
         Kind::Pool => view.pools.get(name).filter(|_| pool::spec_of(view, name).is_some()).is_some_and(|pool| {
             pool.is_empty || pool.problem.is_some() || pool.claims.values().any(|claim| claim.problem.is_some())
         }),
-        Kind::Group if Primary::problem_of_group(view, name).is_some() => true,
+        Kind::Group if PrimaryState::problem_of_group(view, name).is_some() => true,
         Kind::Group if view.databases.get(name).is_some_and(|database| !database.report.problems.is_empty()) => true,
         Kind::Group if data_backup::is_failing(view, name) => true,
         Kind::Group => view.groups.get(name).is_some_and(|group| {

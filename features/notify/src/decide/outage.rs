@@ -2,7 +2,7 @@
 
 use super::signal::Signal;
 use regrow_control::features::{registry, span};
-use regrow_model::primary::Primary;
+use regrow_model::primary::PrimaryState;
 use regrow_model::spec::Topic;
 use regrow_model::{Kind, Name, Ref, Time, View};
 use serde::{Deserialize, Serialize};
@@ -46,13 +46,14 @@ fn down(view: &View) -> impl Iterator<Item = (Ref, Duration)> {
 }
 
 fn is_group_down(view: &View, group: &Name) -> bool {
-    !view.assignments_of(group).any(|(id, _)| view.is_healthy(id)) || Primary::problem_of_group(view, group).is_some()
+    !view.assignments_of(group).any(|(id, _)| view.is_healthy(id))
+        || PrimaryState::problem_of_group(view, group).is_some()
 }
 
 fn describe(view: &View, object: &Ref, length: Duration) -> String {
     let length = span(length);
     match object.kind {
-        Kind::Group if let Some(problem) = Primary::problem_of_group(view, &object.name) => {
+        Kind::Group if let Some(problem) = PrimaryState::problem_of_group(view, &object.name) => {
             format!("{object}, for {length}: {problem}")
         }
         Kind::Group => format!("{object} has had no healthy instance for {length}"),

@@ -2,7 +2,7 @@
 //!
 //! A client sees only its connection to HAProxy, which stays healthy when the server behind it hangs or loses power.
 
-use regrow_control::features::registry::{Catalog, Endpoint, Targets};
+use regrow_control::features::registry::{Catalog, Endpoint, ProxyTargets};
 use regrow_model::observed::EndpointState;
 use regrow_model::registry::Id;
 use regrow_model::{Name, Time};
@@ -87,10 +87,10 @@ impl Failover {
 }
 
 /// A pool would keep its connections to a former primary, which refuses writes or loses them.
-fn must_close(targets: &Targets, endpoint: &Endpoint) -> bool {
+fn must_close(targets: &ProxyTargets, endpoint: &Endpoint) -> bool {
     match targets {
-        Targets::InRotation => endpoint.has_failed(),
-        Targets::Primary(_) => !targets.has(endpoint),
+        ProxyTargets::InRotation => endpoint.has_failed(),
+        ProxyTargets::Primary(_) => !targets.has(endpoint),
     }
 }
 

@@ -4,7 +4,7 @@ use super::backend_id::BackendId;
 use super::config::Config;
 use super::stat::{Stat, Subject};
 use regrow_control::features::network::NodeRouting;
-use regrow_control::features::registry::{Catalog, Endpoint, Origin, Targets};
+use regrow_control::features::registry::{Catalog, Endpoint, Origin, ProxyTargets};
 use regrow_model::proxy::DrainReport;
 use regrow_model::registry::Health;
 use regrow_model::spec::RouteProtocol;
@@ -227,7 +227,7 @@ impl Sources<'_> {
 fn servers(catalog: &Catalog, service: &Name, resolve: Resolve<'_>) -> Servers {
     let targets = catalog.targets(service);
     let weight = |endpoint: &Endpoint| match endpoint.health() {
-        _ if *targets != Targets::InRotation => u32::from(targets.has(endpoint)),
+        _ if *targets != ProxyTargets::InRotation => u32::from(targets.has(endpoint)),
         Health::Passing => u32::from(endpoint.record.weights.passing),
         Health::Warning => u32::from(endpoint.record.weights.warning),
         Health::Critical => 0,

@@ -13,7 +13,7 @@ use regrow_model::app::{Phase, Release, Rollout, Verdict};
 use regrow_model::desired::Goal;
 use regrow_model::observed::{EndpointState, Stage};
 use regrow_model::plan::Rule;
-use regrow_model::primary::{ELECTION_TIME, Primary};
+use regrow_model::primary::{ELECTION_TIME, PrimaryState};
 use regrow_model::{Definition, Digest, Kind, Name, Ref, Revision, Time, View, observed};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -218,7 +218,7 @@ pub(super) fn of_group(view: &View, name: &Name, since: Time, now: Time) -> Heal
     let Some((id, assignment)) =
         new().filter(|(id, _)| !view.is_healthy(id)).max_by_key(|(_, assigned)| assigned.crashes)
     else {
-        if let Some(problem) = Primary::problem_of_group(view, name).filter(|_| new().next().is_some()) {
+        if let Some(problem) = PrimaryState::problem_of_group(view, name).filter(|_| new().next().is_some()) {
             return Health::Waiting(format!("{object}: {problem}"));
         }
         if canary::is_pending(view, name) {
@@ -265,7 +265,7 @@ fn of_placement(deploy: Deploy<'_>, touched: &BTreeSet<Ref>, now: Time) -> Optio
 /// A wrong check takes all endpoints out of rotation at once, so the first one that fails it ends the rollout.
 fn of_service(view: &View, name: &Name, since: Time, now: Time) -> Health {
     // Checks can fail for a moment during a switchover.
-    let has_roles = Primary::of(view, name).is_some();
+    let has_roles = PrimaryState::of(view, name).is_some();
     let verdict = |began: Time, why: String| {
         let text = format!("service/{name}: {why}");
         if has_roles && now.since(began.max(since)) < ELECTION_TIME {
@@ -284,10 +284,10 @@ fn of_service(view: &View, name: &Name, since: Time, now: Time) -> Health {
 }
 
 /// Since when and why a service has no primary, as after a wrong change of its check. A new version is judged by its group.
-fn lost_primary<'a>(view: &'a View, service: &Name) -> Option<(Time, Primary<'a>)> {
+fn lost_primary<'a>(view: &'a View, service: &Name) -> Option<(Time, PrimaryState<'a>)> {
     let group = &view.endpoints.get(service)?.keys().next()?.group;
     let status = view.group_status.get(group).filter(|status| status.good.is_some() && status.rollout.is_none())?;
-    status.without_primary_since.zip(Primary::problem_of_group(view, group))
+    status.without_primary_since.zip(PrimaryState::problem_of_group(view, group))
 }
 
 /// Certificates do not count: they depend on DNS and on an authority, not on the commit.

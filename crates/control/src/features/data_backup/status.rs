@@ -5,7 +5,7 @@ use super::{catalog, cluster, restore};
 use crate::features::{data, span};
 use regrow_model::app::App;
 use regrow_model::backup::{BackupCatalog, BackupPlace, BackupStep, DataBackup, Integrity, ListedBackup, Restore};
-use regrow_model::primary::Primary;
+use regrow_model::primary::PrimaryState;
 use regrow_model::{InstanceId, Name, Revision, Time, View};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -179,7 +179,7 @@ pub(crate) fn restore_hint(view: &View, id: &InstanceId) -> Option<String> {
 }
 
 pub(super) fn hint_for(view: &View, slot: &DataSlot) -> Option<String> {
-    let has_primary = Primary::of_group(view, &slot.id.group).is_some_and(|primary| primary.is_confirmed());
+    let has_primary = PrimaryState::of_group(view, &slot.id.group).is_some_and(|primary| primary.is_confirmed());
     if has_primary && slot::is_gone(view, &slot.node) {
         // The primary has newer data than any backup.
         return None;

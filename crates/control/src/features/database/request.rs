@@ -6,7 +6,7 @@ use crate::features::secret;
 use regrow_model::database::{DatabasePorts, DatabaseRecord, DatabaseReport};
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
-use regrow_model::primary::Primary;
+use regrow_model::primary::PrimaryState;
 use regrow_model::secret::SealedValue;
 use regrow_model::spec::Engine;
 use regrow_model::{CauseId, Key, Kind, Name, Recorded, Ref, Time, View};
@@ -119,7 +119,7 @@ fn observed(
     cause: &CauseId,
 ) -> Recorded {
     let mut new = DatabaseRecord { version: version.or(old.version), report: report.clone(), ..old.clone() };
-    if let Some(Primary::Confirmed(primary)) = Primary::of(view, name) {
+    if let Some(PrimaryState::Confirmed(primary)) = PrimaryState::of(view, name) {
         let has_moved = new.primary.replace(primary.clone()).is_some_and(|last| last != *primary);
         new.primary_changes += u32::from(has_moved);
     }

@@ -4,7 +4,7 @@ use super::declare::{REPLICATED_SIZE, usable_nodes};
 use crate::features::span;
 use regrow_model::app::App;
 use regrow_model::database::{AppDatabase, DatabaseOrigin, DatabaseReport};
-use regrow_model::primary::Primary;
+use regrow_model::primary::PrimaryState;
 use regrow_model::spec::{Engine, EnvironmentValue};
 use regrow_model::{InstanceId, Name, Time, View};
 use regrow_text::{counted, size};
@@ -94,7 +94,7 @@ impl DatabaseStatus {
             origin: database.origin,
             size: database.size,
             variable: database.variable.clone(),
-            primary: Primary::of(view, &database.name).and_then(|primary| primary.instance()).cloned(),
+            primary: PrimaryState::of(view, &database.name).and_then(|primary| primary.instance()).cloned(),
             reachable: reachable.map(|(id, _)| id.clone()).collect(),
             primary_changes: record.map_or(0, |record| record.primary_changes),
             report: record.map(|record| record.report.clone()).unwrap_or_default(),

@@ -8,7 +8,7 @@ use super::topic::{self, Topic};
 use super::turn::Turn;
 use super::{forget, keep, leave, once};
 use crate::features::Roster;
-use regrow_model::primary::Primary;
+use regrow_model::primary::PrimaryState;
 use regrow_model::{Name, Plan, Planned, Time, View};
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
@@ -96,7 +96,9 @@ impl<'a> Cluster<'a> {
         topics.extend(self.places.has_searched().then_some(Topic::Room));
         // After a rename, the primary can still be an instance of the old group.
         let service = wanted.and_then(|(_, wanted)| wanted.spec.service.as_ref());
-        topics.extend(service.filter(|service| Primary::of(self.view, service).is_some()).cloned().map(Topic::Service));
+        topics.extend(
+            service.filter(|service| PrimaryState::of(self.view, service).is_some()).cloned().map(Topic::Service),
+        );
         GroupPlan {
             urgent: take(&mut self.urgent),
             plan: take(&mut self.plan),

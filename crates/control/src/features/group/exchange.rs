@@ -1,7 +1,7 @@
 //! Which live instances of a group must go: those whose checks fail, those of another version, and those on the wrong node.
 
 use super::balance::{Balance, Mobility};
-use super::roles::Roles;
+use super::roles::ElectionState;
 use super::turn::Turn;
 use super::{home, leave, status};
 use crate::features::{Member, condition, image, network, span};
@@ -89,7 +89,7 @@ impl<'a> Turn<'_, 'a> {
             old.retain(|(member, _)| member.assignment.version == self.target.version);
         }
         let mut retired = BTreeSet::new();
-        let is_stalled = self.roles() == Roles::Stalled;
+        let is_stalled = self.roles() == ElectionState::Stalled;
         overdue.sort_by_key(|(member, _)| member.assignment.at);
         for (member, why) in overdue {
             // A crash loop beside it is no reason to leave this one as it is.
@@ -156,7 +156,7 @@ impl<'a> Turn<'_, 'a> {
 
     fn mobility(&self, available: u32, is_steady: bool) -> Mobility {
         let spec = &self.wanted.spec;
-        if spec.has_data() || spec.placement.per_node.is_some() || self.roles() != Roles::Unused {
+        if spec.has_data() || spec.placement.per_node.is_some() || self.roles() != ElectionState::Unused {
             return Mobility::Fixed;
         }
         if self.members.iter().any(|member| member.assignment.goal != Goal::Run && member.is_live()) {
@@ -217,7 +217,7 @@ impl<'a> Turn<'_, 'a> {
         let running = member.running_since().filter(|_| !member.life().is_some_and(|life| life.is_booting()))?;
         let spec = &self.wanted.spec;
         // A database that is stopped during its recovery has to begin it again. A replica also recovers after a failover.
-        let follows_primary = endpoint.role == Some(Role::Replica) && self.roles() == Roles::Settled;
+        let follows_primary = endpoint.role == Some(Role::Replica) && self.roles() == ElectionState::Settled;
         let may_recover = endpoint.state == EndpointState::Starting || follows_primary;
         let patience = if may_recover { TimeLimit::ReplaceFailing.of(spec) } else { spec.replace_failing.0 };
         let graced = running.after(spec.grace.0);

@@ -2,7 +2,7 @@
 
 use super::cluster::Cluster;
 use super::pool::DrainState;
-use super::switchover::{self, Switchover};
+use super::switchover::{self, SwitchoverState};
 use crate::features::service::endpoint;
 use crate::features::{Member, record, route};
 use regrow_model::desired::{Assignment, Goal};
@@ -122,10 +122,10 @@ pub(super) fn drain(cluster: &mut Cluster<'_>, member: &Member<'_>, others: u32)
 }
 
 fn await_switchover(cluster: &mut Cluster<'_>, member: &Member<'_>, successor: &InstanceId) {
-    match Switchover::of(cluster, member) {
-        Switchover::Done => stop(cluster, member, "another instance is the primary"),
-        Switchover::Failed => stop(cluster, member, "its switchover has failed"),
-        Switchover::Running { until } => {
+    match SwitchoverState::of(cluster, member) {
+        SwitchoverState::Done => stop(cluster, member, "another instance is the primary"),
+        SwitchoverState::Failed => stop(cluster, member, "its switchover has failed"),
+        SwitchoverState::Running { until } => {
             hold(&mut cluster.plan, member, format!("it waits for the switchover to {successor}"), Some(until));
             cluster.plan.recheck(until);
         }

@@ -3,7 +3,7 @@
 use super::once;
 use crate::features::{Member, Roster};
 use regrow_model::desired::Goal;
-use regrow_model::primary::Primary;
+use regrow_model::primary::PrimaryState;
 use regrow_model::{Kind, Name, Ref, Time, View};
 
 /// Whether a group has still to begin, and so must wait for what it comes after. Replacements of a group that is
@@ -42,9 +42,9 @@ pub(super) fn waits_for(view: &View, after: &[Ref], node: Option<&Name>) -> Opti
             if healthy < needed as usize {
                 return Some(format!("{healthy} of {size} of {object} are healthy"));
             }
-            Primary::problem_of_group(view, &object.name).map(|problem| format!("{object}: {problem}"))
+            PrimaryState::problem_of_group(view, &object.name).map(|problem| format!("{object}: {problem}"))
         }
-        Kind::Service if let Some(primary) = Primary::of(view, &object.name) => {
+        Kind::Service if let Some(primary) = PrimaryState::of(view, &object.name) => {
             (!primary.is_confirmed()).then(|| format!("{object}: {primary}"))
         }
         Kind::Service => {

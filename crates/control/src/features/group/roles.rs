@@ -6,11 +6,11 @@ use crate::features::Member;
 use regrow_model::Time;
 use regrow_model::desired::Goal;
 use regrow_model::plan::Rule;
-use regrow_model::primary::{ELECTION_TIME, Primary};
+use regrow_model::primary::{ELECTION_TIME, PrimaryState};
 
 /// The state of a group's roles.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Roles {
+pub(super) enum ElectionState {
     /// Its service has no `primary` check.
     Unused,
     /// One instance is the primary.
@@ -22,28 +22,33 @@ pub(super) enum Roles {
 }
 
 impl<'a> Turn<'_, 'a> {
-    pub(super) fn roles(&self) -> Roles {
+    pub(super) fn roles(&self) -> ElectionState {
         let spec = &self.wanted.spec;
-        let Some(primary) = spec.service.as_ref().and_then(|service| Primary::of(self.cluster.view, service)) else {
-            return Roles::Unused;
+        let Some(primary) = spec.service.as_ref().and_then(|service| PrimaryState::of(self.cluster.view, service))
+        else {
+            return ElectionState::Unused;
         };
         if primary.is_confirmed() {
-            return Roles::Settled;
+            return ElectionState::Settled;
         }
         let since = self.status.and_then(|status| status.without_primary_since).unwrap_or(self.cluster.now);
         let until = since.after(ELECTION_TIME);
-        if spec.size > 1 && self.cluster.now < until { Roles::Electing { until } } else { Roles::Stalled }
+        if spec.size > 1 && self.cluster.now < until {
+            ElectionState::Electing { until }
+        } else {
+            ElectionState::Stalled
+        }
     }
 
     /// Holds the stop of any instance during a switchover or an election.
     pub(super) fn awaits_new_primary(&mut self, member: &Member<'a>) -> bool {
         match self.roles() {
-            Roles::Unused => false,
-            Roles::Electing { until } => {
+            ElectionState::Unused => false,
+            ElectionState::Electing { until } => {
                 self.hold_stop(member, "the group may be electing a primary".to_owned(), until);
                 true
             }
-            Roles::Settled | Roles::Stalled => self.members.iter().any(Member::is_switching_over),
+            ElectionState::Settled | ElectionState::Stalled => self.members.iter().any(Member::is_switching_over),
         }
     }
 

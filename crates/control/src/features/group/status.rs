@@ -12,7 +12,7 @@ use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
 use regrow_model::observed::{self, Bad, EndpointState, GoodGroup, Rollout, Stage};
 use regrow_model::plan::{Held, Rule};
-use regrow_model::primary::{ELECTION_TIME, Primary};
+use regrow_model::primary::{ELECTION_TIME, PrimaryState};
 use regrow_model::spec::TimeLimit;
 use regrow_model::{CauseId, Kind, Name, Ref, Time, View, limits};
 use std::collections::BTreeMap;
@@ -49,7 +49,7 @@ pub(super) fn update(
         next.good = next.previous.take();
     }
     trial::extend(&mut next, all);
-    let primary_problem = Primary::problem_of_group(cluster.view, name);
+    let primary_problem = PrimaryState::problem_of_group(cluster.view, name);
     next.without_primary_since = primary_problem.as_ref().map(|_| next.without_primary_since.unwrap_or(cluster.now));
     let good = is_good(&next);
     let known_bad = next.bad.iter().any(|bad| bad.version == version);
@@ -224,7 +224,7 @@ pub(crate) fn standing(view: &View, roster: &Roster<'_>, name: &Name, now: Time)
         settled: is_blocked
             || members.len() == wanted.spec.size as usize
                 && members.iter().all(has_come)
-                && Primary::problem_of_group(view, name).is_none()
+                && PrimaryState::problem_of_group(view, name).is_none()
                 && (is_good || wanted.spec.size == 0),
         watched: members.iter().any(|member| trial::is_watched(view, status, member, now)),
         on_trial: is_good && wanted.spec.update.rollback && status.and_then(trial::ends_at).is_some(),

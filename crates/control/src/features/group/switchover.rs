@@ -7,7 +7,7 @@ use regrow_model::observed::{HookState, Moment};
 use regrow_model::{InstanceId, Time, View};
 
 /// The state of a switchover.
-pub(super) enum Switchover {
+pub(super) enum SwitchoverState {
     /// The old primary keeps running, at most until this time.
     Running { until: Time },
     /// Another instance is the primary.
@@ -30,18 +30,18 @@ pub(crate) fn stop_primary(
     Assignment { goal, successor, ..Assignment::clone(primary.assignment) }
 }
 
-impl Switchover {
+impl SwitchoverState {
     /// That of an instance with a successor. Its job is never cut short by a change of the roles: it may have more to do.
-    pub(super) fn of(cluster: &Cluster<'_>, old: &Member<'_>) -> Switchover {
-        let Some(hook) = instance::hook(cluster.view, old, Moment::Switchover) else { return Switchover::Failed };
+    pub(super) fn of(cluster: &Cluster<'_>, old: &Member<'_>) -> SwitchoverState {
+        let Some(hook) = instance::hook(cluster.view, old, Moment::Switchover) else { return SwitchoverState::Failed };
         let until = old.assignment.at.after(hook.within.0);
         let members = cluster.roster.members(&old.id.group);
         let has_new_primary = members.iter().any(|other| other.id != old.id && other.is_primary());
         match old.life().and_then(|life| life.hooks.get(&Moment::Switchover)) {
-            Some(HookState::Succeeded) if has_new_primary => Switchover::Done,
-            Some(HookState::Failed) => Switchover::Failed,
-            Some(HookState::Succeeded | HookState::Waits) | None if cluster.now >= until => Switchover::Failed,
-            Some(HookState::Succeeded | HookState::Waits) | None => Switchover::Running { until },
+            Some(HookState::Succeeded) if has_new_primary => SwitchoverState::Done,
+            Some(HookState::Failed) => SwitchoverState::Failed,
+            Some(HookState::Succeeded | HookState::Waits) | None if cluster.now >= until => SwitchoverState::Failed,
+            Some(HookState::Succeeded | HookState::Waits) | None => SwitchoverState::Running { until },
         }
     }
 }

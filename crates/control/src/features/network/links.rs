@@ -2,7 +2,7 @@
 
 use regrow_model::limits::NAMED_INSTANCES_MAX;
 use regrow_model::link::{self, LinkPorts, ServiceLink};
-use regrow_model::primary::Primary;
+use regrow_model::primary::PrimaryState;
 use regrow_model::spec::{Group, LinkVariable};
 use regrow_model::{InstanceId, Name, View};
 use std::collections::BTreeMap;
@@ -76,7 +76,8 @@ impl<'a> Addresses<'a> {
             LinkVariable::Instance(InstanceId { group, .. }) | LinkVariable::Members(group) => {
                 let (address, mut link) = self.group(group, &self.view.groups.get(group)?.spec)?;
                 // The primary of a group that shrinks stays until a replica has caught up with it.
-                if let Some(primary) = Primary::of(self.view, &link.service).and_then(|primary| primary.instance()) {
+                if let Some(primary) = PrimaryState::of(self.view, &link.service).and_then(|primary| primary.instance())
+                {
                     let count = link.members.entry(group.clone()).or_default();
                     *count = (*count).max(primary.slot + 1).min(NAMED_INSTANCES_MAX);
                 }

@@ -1,7 +1,7 @@
 //! A snapshot of all services for the listeners, which share it without a lock.
 
 use super::{Endpoint, Node, Origin, Services};
-use regrow_model::primary::Primary;
+use regrow_model::primary::PrimaryState;
 use regrow_model::registry::{Id, PreparedQuery, Registration};
 use regrow_model::{Entry, Key, Name, Revision, View};
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,24 +35,24 @@ pub struct Service {
     /// Whether DNS answers for it.
     pub in_dns: bool,
     /// The endpoints that the proxy connects to.
-    pub targets: Targets,
+    pub targets: ProxyTargets,
 }
 
 /// The endpoints of a service that the proxy connects to.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Targets {
+pub enum ProxyTargets {
     /// All that are in rotation.
     InRotation,
     /// Only this instance, also while its node counts as failed; `None`: connections wait for a primary.
     Primary(Option<Id>),
 }
 
-impl Targets {
+impl ProxyTargets {
     /// Whether an endpoint is among them.
     pub fn has(&self, endpoint: &Endpoint) -> bool {
         match self {
-            Targets::InRotation => endpoint.is_in_rotation(),
-            Targets::Primary(id) => endpoint.origin == Origin::Group && id.as_ref() == Some(&endpoint.id),
+            ProxyTargets::InRotation => endpoint.is_in_rotation(),
+            ProxyTargets::Primary(id) => endpoint.origin == Origin::Group && id.as_ref() == Some(&endpoint.id),
         }
     }
 }
@@ -138,8 +138,8 @@ impl Catalog {
     }
 
     /// The endpoints of a service that the proxy connects to.
-    pub fn targets(&self, service: &Name) -> &Targets {
-        self.services.get(service.as_str()).map_or(&Targets::InRotation, |service| &service.targets)
+    pub fn targets(&self, service: &Name) -> &ProxyTargets {
+        self.services.get(service.as_str()).map_or(&ProxyTargets::InRotation, |service| &service.targets)
     }
 
     /// A node, by its name in any case.
@@ -170,12 +170,12 @@ impl Catalog {
         });
         let mut endpoints: Vec<Endpoint> = registered.collect();
         let mut in_dns = true;
-        let mut targets = Targets::InRotation;
+        let mut targets = ProxyTargets::InRotation;
         if let Ok(name) = Name::new(name) {
             in_dns = view.services.get(&name).and_then(|service| service.spec.dns).unwrap_or(true);
-            let primary = Primary::of(view, &name);
+            let primary = PrimaryState::of(view, &name);
             if let Some(primary) = &primary {
-                targets = Targets::Primary(primary.instance().map(Id::derived));
+                targets = ProxyTargets::Primary(primary.instance().map(Id::derived));
             }
             let (_, known) = self.service(name.as_str());
             for endpoint in view.endpoints.get(&name).into_iter().flat_map(BTreeMap::values) {
@@ -211,7 +211,7 @@ impl Catalog {
 }
 
 impl Service {
-    fn content(&self) -> (&[Endpoint], bool, &Targets) {
+    fn content(&self) -> (&[Endpoint], bool, &ProxyTargets) {
         (&self.endpoints, self.in_dns, &self.targets)
     }
 }

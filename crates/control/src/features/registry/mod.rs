@@ -24,7 +24,7 @@ mod services;
 #[cfg(test)]
 mod tests;
 
-pub use catalog::{Catalog, SERVERS, Service, Stale, Targets};
+pub use catalog::{Catalog, ProxyTargets, SERVERS, Service, Stale};
 pub use checks::{CheckRef, Streak, target_inputs, targets};
 pub use endpoint::{Endpoint, Origin, in_rotation, registered};
 pub use error::RegistryError;

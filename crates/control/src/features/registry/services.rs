@@ -90,7 +90,7 @@ fn position(chunk: &[Named], name: &str) -> Result<usize, usize> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::features::registry::Targets;
+    use crate::features::registry::ProxyTargets;
     use regrow_model::Revision;
     use std::collections::BTreeMap;
 
@@ -102,7 +102,12 @@ mod tests {
             let index = (step < 1_000 && step % 5 != 0).then_some(Revision(step));
             services.set(
                 &name,
-                index.map(|index| Service { index, endpoints: Vec::new(), in_dns: true, targets: Targets::InRotation }),
+                index.map(|index| Service {
+                    index,
+                    endpoints: Vec::new(),
+                    in_dns: true,
+                    targets: ProxyTargets::InRotation,
+                }),
             );
             let old = expected.insert(name.clone(), index).flatten();
             assert!(services.values().map(|it| &it.index).eq(expected.values().flatten()));

@@ -9,7 +9,7 @@ use crate::features::data::listing::DataUse;
 use crate::features::{data, release_files};
 use regrow_model::backup::{BackupContent, DataBackup, Integrity, RestorePart, short_id};
 use regrow_model::database::archive_group;
-use regrow_model::primary::Primary;
+use regrow_model::primary::PrimaryState;
 use regrow_model::{Digest, InstanceId, Kind, Name, Ref, View};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -122,7 +122,7 @@ fn leave_out_archives(view: &View, request: &RestoreRequest, slots: &mut Vec<Dat
 fn replicated_data(view: &View, plan: &RestorePlan) -> Vec<String> {
     let groups = BTreeSet::from_iter(plan.instances.keys().map(|id| &id.group));
     let warning = |group: &Name| {
-        Primary::of_group(view, group)?;
+        PrimaryState::of_group(view, group)?;
         let members = Vec::from_iter(view.assignments_of(group).map(|(id, _)| id));
         match members.iter().find(|id| !plan.instances.contains_key(id)) {
             Some(other) => Some(format!(
