@@ -46,14 +46,24 @@ regrow deploy
 as_app "create table customers (name text, taste vector(2)); insert into customers values ('Ada', '[1,2]'), ('Bo', '[3,4]')"
 
 echo '--- a dropped table comes back'
-soon database .oldest_backup
-sleep 1
+soon database '.oldest_backup and .oldest_backup < now * 1000'
 before=$(date -u +%FT%T.%3NZ)
 as_app 'drop table customers'
 has 'nothing was changed: add --yes' exits 3 regrow db restore --at "$before"
 has 'no backup from before that time' exits 1 regrow db restore --at 2d --yes
 regrow db restore --at "$before" --yes
 serves 'Ada Bo' 16
+
+echo '--- one table comes back, and later commits stay'
+soon database '.newest_backup and .newest_backup < now * 1000 and .newest_backup > .oldest_backup'
+dropped=$(date -u +%FT%T.%3NZ)
+as_app 'drop table customers; create table later ()'
+regrow db export --at "$dropped" -- --table customers --format plain >../customers.sql
+regrow db shell -- --single-transaction -v ON_ERROR_STOP=1 -f - <../customers.sql
+serves 'Ada Bo' 16
+as_app 'drop table later'
+has 'no matching tables' exits 1 regrow db export --at "$dropped" -- --table later
+for host in 2 3 4; do soon is '' inside $host 'find /var/lib/regrow-apps/shop/databases -path "*/incoming/*"'; done
 
 echo '--- broken dumps'
 head -c 3000 ../foreign.dump >../short.dump

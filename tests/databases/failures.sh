@@ -34,8 +34,7 @@ judge() {
 
 recovers() {
     writes_again
-    for _ in {1..8}; do soon is_whole && break; done
-    is_whole
+    within 8 is_whole
     patiently lacks 'store member|failed for' regrow status
 }
 
@@ -44,8 +43,8 @@ partition() { drop_sent "$1" && drop_received "$1" && lasts && plug "$1"; }
 mute() { drop_sent "$1" && lasts && plug "$1"; }
 deaf() { drop_received "$1" && lasts && plug "$1"; }
 pause() { signal_all STOP "$1" && lasts && signal_all CONT "$1"; }
-# The files of a table have room for some more seconds of commits.
-full_disk() { fill_disk "$1" && sleep 10 && lasts && free_disk "$1"; }
+# The files of a table have room for some more commits, so they do not show that a full primary has handed over.
+full_disk() { fill_disk "$1" && patiently has "^[^$1]$" primary_host && lasts && free_disk "$1"; }
 all_off() { cut_power "${HOSTS[@]}" && for host in "${HOSTS[@]}"; do switch_on "$host"; done; }
 drain() { regrow node drain "n$1" --wait 3m && lasts && regrow node ready "n$1"; }
 upgrade() { regrow db upgrade; }

@@ -4,7 +4,13 @@
 . "$REPOSITORY/tests/backups/machines.sh"
 MIRROR=http://10.77.0.1:8000
 TOP=$PWD
-trap '[ $? = 0 ] || { timeout 20 regrow status; timeout 20 regrow logs --limit 80; tail -n 20 "$TOP"/m?/var/lib/regrow/agent.log; } || true' EXIT
+trap '[ $? = 0 ] || show_cluster' EXIT
+
+show_cluster() {
+    timeout 20 regrow status || true
+    timeout 20 regrow logs --limit 80 || true
+    tail -n 20 "$TOP"/m?/var/lib/regrow/agent.log || true
+}
 
 start_mirror() {
     start 1 mirror python3 "$REPOSITORY/tests/builds/mirror.py" 8000 "$CHANNEL" "$WHEELS"
@@ -24,7 +30,12 @@ idle_app() { # DATABASES: writes ./shop, an app that only has the URLs, and chan
     [ $# = 0 ] || echo "databases: $1" >>regrow.yaml
 }
 
-patiently() { soon "$@" || soon "$@" || soon "$@"; }
+within() { # MINUTES COMMAND…
+    local minute
+    for ((minute = 1; minute < $1; minute++)); do soon "${@:2}" >/dev/null 2>&1 && return; done
+    soon "${@:2}"
+}
+patiently() { within 3 "$@"; }
 sql() { regrow db shell -- -qAtX -v ON_ERROR_STOP=1 -c "$1" </dev/null; }
 database() { regrow db ls --json | jq -er ".[] | select(.name == \"${2:-db}\") | $1"; } # FILTER [NAME]
 members() { regrow status --json | jq -er "[.groups[] | select(.name == \"shop-${2:-db}\").instances[]] | $1"; } # FILTER [NAME]

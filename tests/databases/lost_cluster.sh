@@ -30,8 +30,7 @@ regrow db shell cache -- set greeting hello
 (cd .. && regrow backup now)
 as_app "insert into customers values ('Bo')"
 copies=$(archive_copies)
-for _ in {1..7}; do soon has_more_copies_than "$copies" && break; done
-has_more_copies_than "$copies"
+within 7 has_more_copies_than "$copies"
 # A restore finds that copy by the next backup of the store.
 patiently has 'cluster +[0-9]+s ago' regrow status
 

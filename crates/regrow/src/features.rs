@@ -176,7 +176,7 @@ pub(crate) async fn start(setup: &mut Setup) -> Result<Vec<Feature>, Failure> {
             regrow_page::start(agent, logins, archive, proxy),
         ]);
     }
-    let apps = regrow_app::context::Context::new(agent, Box::new(regrow_database::Provider));
+    let apps = regrow_app::context::Context::new(agent, Box::new(regrow_database::DatabaseInstaller));
     let repositories = regrow_git::Repositories::new(apps.clone());
     features.extend([
         regrow_consul::start(setup).await,

@@ -1,6 +1,6 @@
 //! The commands that a manager carries out beside an instance.
 
-use super::chosen::{Call, Chosen};
+use super::selected::{ManagerCommand, SelectedDatabase};
 use super::{Consent, DatabaseChoice};
 use crate::manager::SOURCE_VARIABLE;
 use clap::Args;
@@ -40,15 +40,23 @@ pub(super) struct Shell {
 /// Write a dump to standard output
 ///
 /// PostgreSQL's is in the format of `pg_dump -Fc`, and Valkey's is an RDB file.
+/// With --at, it has the data of an earlier moment, while the present data serves on.
 ///
 /// Examples:
 ///   regrow db export >shop.dump
+///   regrow db export --at 10m -- --table orders --format plain >orders.sql
 ///   regrow db export | regrow db import - --app staging-shop --yes
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
 pub(super) struct Export {
     #[command(flatten)]
     pub(super) database: DatabaseChoice,
+    /// A time, or an age such as 2h
+    #[arg(long, value_name = "TIME")]
+    at: Option<String>,
+    /// Arguments for pg_dump
+    #[arg(last = true)]
+    arguments: Vec<String>,
 }
 
 /// Replace the data with a dump, or with that of another server
@@ -148,30 +156,39 @@ pub(super) struct Switchover {
 }
 
 impl Shell {
-    pub(super) async fn run(&self, database: Chosen<'_>) -> Result<(), Failure> {
-        let mut call = Call { is_interactive: true, ..Call::of(&["shell"]) };
-        call.arguments.extend(self.admin.then(|| "--admin".to_owned()));
-        call.arguments.push("--".to_owned());
-        call.arguments.extend(self.arguments.iter().cloned());
-        database.call(call).await
+    pub(super) async fn run(&self, database: SelectedDatabase<'_>) -> Result<(), Failure> {
+        let mut command = ManagerCommand { is_interactive: true, ..ManagerCommand::of(&["shell"]) };
+        command.arguments.extend(self.admin.then(|| "--admin".to_owned()));
+        command.arguments.push("--".to_owned());
+        command.arguments.extend(self.arguments.iter().cloned());
+        database.run(command).await
     }
 }
 
 impl Export {
-    pub(super) async fn run(&self, database: Chosen<'_>) -> Result<(), Failure> {
+    pub(super) async fn run(&self, database: SelectedDatabase<'_>) -> Result<(), Failure> {
         if std::io::stdout().is_terminal() {
-            return Err(Failure::usage("a dump is not text: add `>FILE`"));
+            return Err(Failure::usage("a dump belongs in a file: add `>FILE`"));
         }
-        database.call(Call::of(&["export"])).await
+        if self.at.is_some() || !self.arguments.is_empty() {
+            database.require_postgres()?;
+        }
+        let mut command = ManagerCommand::of(&["export"]);
+        if let Some(at) = &self.at {
+            command.arguments.extend(["--at".to_owned(), past_time(at)?.0.to_string()]);
+        }
+        command.arguments.push("--".to_owned());
+        command.arguments.extend(self.arguments.iter().cloned());
+        database.run(command).await
     }
 }
 
 impl Import {
-    pub(super) async fn run(&self, database: Chosen<'_>) -> Result<(), Failure> {
-        let mut call = Call::of(&["import"]);
+    pub(super) async fn run(&self, database: SelectedDatabase<'_>) -> Result<(), Failure> {
+        let mut command = ManagerCommand::of(&["import"]);
         if let Some(variable) = &self.from_env {
             let unset = |_| Failure::usage("--from-env needs the name of a variable that is set and exported");
-            call.environment.insert(SOURCE_VARIABLE.to_owned(), std::env::var(variable).map_err(unset)?);
+            command.environment.insert(SOURCE_VARIABLE.to_owned(), std::env::var(variable).map_err(unset)?);
         }
         let dump = self.file.as_deref().filter(|path| *path != Path::new("-")).map(open_dump).transpose()?;
         let group = database.status.group.clone();
@@ -182,65 +199,67 @@ impl Import {
             rustix::stdio::dup2_stdin(file)
                 .map_err(|error| Failure::failed(format!("cannot read the dump: {error}")))?;
         }
-        switch(database, call, &format!("{group} serves the imported data.")).await
+        switch(database, command, &format!("{group} serves the imported data.")).await
     }
 }
 
 impl Restore {
-    pub(super) async fn run(&self, database: Chosen<'_>) -> Result<(), Failure> {
+    pub(super) async fn run(&self, database: SelectedDatabase<'_>) -> Result<(), Failure> {
         database.require_postgres()?;
-        let (call, data) = match self.at.as_deref().map(past_time).transpose()? {
-            Some(at) => (Call::of(&["restore", "--at", &at.0.to_string()]), format!("the data of {}", at.utc())),
-            None if self.latest => (Call::of(&["restore"]), "the newest data of its archive".to_owned()),
-            None => (Call::of(&["empty"]), "an empty database".to_owned()),
+        let (command, data) = match self.at.as_deref().map(past_time).transpose()? {
+            Some(at) => {
+                (ManagerCommand::of(&["restore", "--at", &at.0.to_string()]), format!("the data of {}", at.utc()))
+            }
+            None if self.latest => (ManagerCommand::of(&["restore"]), "the newest data of its archive".to_owned()),
+            None => (ManagerCommand::of(&["empty"]), "an empty database".to_owned()),
         };
         let group = database.status.group.clone();
         self.consent.ask(&format!("This replaces all data of {group} with {data}. {WAY_BACK}"))?;
-        switch(database, call, &format!("{group} serves {data}.")).await
+        switch(database, command, &format!("{group} serves {data}.")).await
     }
 }
 
 impl Undo {
-    pub(super) async fn run(&self, database: Chosen<'_>) -> Result<(), Failure> {
+    pub(super) async fn run(&self, database: SelectedDatabase<'_>) -> Result<(), Failure> {
         database.require_postgres()?;
         let group = database.status.group.clone();
         let loss = "The app will not see the commits since then.";
         self.consent.ask(&format!("This returns {group} to its data from before the last switch. {loss}"))?;
-        switch(database, Call::of(&["undo"]), &format!("{group} serves its earlier data.")).await
+        switch(database, ManagerCommand::of(&["undo"]), &format!("{group} serves its earlier data.")).await
     }
 }
 
 impl Prune {
-    pub(super) async fn run(&self, database: Chosen<'_>) -> Result<(), Failure> {
+    pub(super) async fn run(&self, database: SelectedDatabase<'_>) -> Result<(), Failure> {
         database.require_postgres()?;
         let group = &database.status.group;
         self.consent.ask(&format!("This deletes the earlier data of {group}, so `regrow db undo` has no way back."))?;
-        database.call(Call::of(&["prune"])).await?;
+        database.run(ManagerCommand::of(&["prune"])).await?;
         print(&format!("The nodes now delete the earlier data of {group}. Its backups stay.\n"))
     }
 }
 
 impl Switchover {
-    pub(super) async fn run(&self, mut database: Chosen<'_>) -> Result<(), Failure> {
+    pub(super) async fn run(&self, mut database: SelectedDatabase<'_>) -> Result<(), Failure> {
         let old = database.primary()?.clone();
         let is_replica = |instance: &InstanceId| *instance != old && database.status.reachable.contains(instance);
         if !database.status.reachable.iter().any(is_replica) {
             return Err(Failure::usage(format!("{} has no replica that responds", old.group)));
         }
-        let mut call = Call::of(&["switchover", "--from", &old.to_string()]);
+        let mut command = ManagerCommand::of(&["switchover", "--from", &old.to_string()]);
         match &self.to {
-            Some(new) if is_replica(new) => call.arguments.extend(["--prefer".to_owned(), new.to_string()]),
+            Some(new) if is_replica(new) => command.arguments.extend(["--prefer".to_owned(), new.to_string()]),
             Some(new) => return Err(Failure::usage(format!("{new} is not a replica of {old} that responds"))),
             None => {}
         }
-        database.call(call).await?;
+        database.run(command).await?;
         database.wait_for(|status| status.primary.as_ref() != Some(&old)).await
     }
 }
 
 /// Runs a command that gives the database other data.
-async fn switch(mut database: Chosen<'_>, call: Call, result: &str) -> Result<(), Failure> {
-    database.call(call).await?;
+async fn switch(mut database: SelectedDatabase<'_>, command: ManagerCommand, result: &str) -> Result<(), Failure> {
+    database.run(command).await?;
     database.wait_for(|_| true).await?;
     print(&format!("{result}\n"))
 }

@@ -1,16 +1,16 @@
-mod chosen;
 mod data;
 mod list;
+mod selected;
 mod settings;
 mod upgrade;
 
-use chosen::Chosen;
 use clap::{Args, Subcommand};
 use regrow_app::cli::AppChoice;
 use regrow_client::confirm::{can_ask, confirm};
 use regrow_client::exit::{Code, Failure};
 use regrow_client::target::Target;
 use regrow_model::Name;
+use selected::SelectedDatabase;
 
 /// Add the app's databases, open them, and restore them
 ///
@@ -63,20 +63,20 @@ impl Db {
     pub async fn run(self, target: &Target) -> Result<(), Failure> {
         let client = target.client()?;
         let app = self.app.find(&client).await?;
-        let choose = |name: &Option<Name>| Chosen::of(target, &client, &app, name.as_ref());
+        let select = |name: &Option<Name>| SelectedDatabase::of(target, &client, &app, name.as_ref());
         match &self.verb {
             Verb::Ls(list) => list.run(&app),
             Verb::Add(add) => add.run(&client, &app).await,
-            Verb::Rm(remove) => remove.run(choose(&Some(remove.name.clone()))?).await,
-            Verb::Shell(shell) => shell.run(choose(&shell.database.name)?).await,
-            Verb::Export(export) => export.run(choose(&export.database.name)?).await,
-            Verb::Import(import) => import.run(choose(&import.into)?).await,
-            Verb::Restore(restore) => restore.run(choose(&restore.database.name)?).await,
-            Verb::Undo(undo) => undo.run(choose(&undo.database.name)?).await,
-            Verb::Prune(prune) => prune.run(choose(&prune.database.name)?).await,
-            Verb::Switchover(switchover) => switchover.run(choose(&switchover.database.name)?).await,
-            Verb::Rotate(rotate) => rotate.run(choose(&rotate.database.name)?).await,
-            Verb::Upgrade(upgrade) => upgrade.run(choose(&upgrade.database.name)?).await,
+            Verb::Rm(remove) => remove.run(select(&Some(remove.name.clone()))?).await,
+            Verb::Shell(shell) => shell.run(select(&shell.database.name)?).await,
+            Verb::Export(export) => export.run(select(&export.database.name)?).await,
+            Verb::Import(import) => import.run(select(&import.into)?).await,
+            Verb::Restore(restore) => restore.run(select(&restore.database.name)?).await,
+            Verb::Undo(undo) => undo.run(select(&undo.database.name)?).await,
+            Verb::Prune(prune) => prune.run(select(&prune.database.name)?).await,
+            Verb::Switchover(switchover) => switchover.run(select(&switchover.database.name)?).await,
+            Verb::Rotate(rotate) => rotate.run(select(&rotate.database.name)?).await,
+            Verb::Upgrade(upgrade) => upgrade.run(select(&upgrade.database.name)?).await,
         }
     }
 }

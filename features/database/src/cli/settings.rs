@@ -1,6 +1,6 @@
 //! The commands that change the list of databases in an app's settings. Each makes a release.
 
-use super::chosen::{Chosen, release};
+use super::selected::{SelectedDatabase, release};
 use super::{Consent, DatabaseChoice};
 use clap::Args;
 use regrow_client::connection::Client;
@@ -96,7 +96,7 @@ impl Add {
 }
 
 impl Remove {
-    pub(super) async fn run(&self, database: Chosen<'_>) -> Result<(), Failure> {
+    pub(super) async fn run(&self, database: SelectedDatabase<'_>) -> Result<(), Failure> {
         let group = &database.status.group;
         self.consent.ask(&format!("This stops {group}, and restarts the app without it."))?;
         database.change(DatabaseChange::Remove, self.json).await?;
@@ -106,7 +106,7 @@ impl Remove {
 }
 
 impl Rotate {
-    pub(super) async fn run(&self, database: Chosen<'_>) -> Result<(), Failure> {
+    pub(super) async fn run(&self, database: SelectedDatabase<'_>) -> Result<(), Failure> {
         // Without a primary, the new login cannot be created.
         database.primary()?;
         database.change(DatabaseChange::Rotate, self.json).await

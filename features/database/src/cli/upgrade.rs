@@ -1,4 +1,4 @@
-use super::chosen::{Call, Chosen};
+use super::selected::{ManagerCommand, SelectedDatabase};
 use super::{Consent, DatabaseChoice};
 use clap::Args;
 use regrow_client::exit::{Failure, print, say};
@@ -29,7 +29,7 @@ pub(super) struct Upgrade {
 }
 
 impl Upgrade {
-    pub(super) async fn run(&self, database: Chosen<'_>) -> Result<(), Failure> {
+    pub(super) async fn run(&self, database: SelectedDatabase<'_>) -> Result<(), Failure> {
         if let Some(version) = self.to.or(self.install) {
             database.status.engine.check_version(version).map_err(Failure::usage)?;
         }
@@ -39,7 +39,7 @@ impl Upgrade {
         }
     }
 
-    async fn convert(&self, mut database: Chosen<'_>, version: u32) -> Result<(), Failure> {
+    async fn convert(&self, mut database: SelectedDatabase<'_>, version: u32) -> Result<(), Failure> {
         let group = database.status.group.clone();
         if let Some(has) = database.status.version.filter(|has| *has >= version) {
             return Err(Failure::usage(format!("{group} has version {has}, and only a newer one can follow")));
@@ -51,7 +51,7 @@ impl Upgrade {
             database.change(DatabaseChange::Install(Some(version)), false).await?;
             database.wait_for(|_| true).await?;
         }
-        database.call(Call::of(&["upgrade", "--to", &version.to_string()])).await?;
+        database.run(ManagerCommand::of(&["upgrade", "--to", &version.to_string()])).await?;
         database.wait_for(|status| status.version == Some(version)).await?;
         if database.status.origin == DatabaseOrigin::Spec {
             say(format!("If the spec names the database's `version`, change it to {version} before the next deploy."));

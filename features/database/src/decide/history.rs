@@ -17,7 +17,7 @@ pub(crate) struct GenerationId(pub(crate) u32);
 
 /// The time in which one generation served.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Period {
+pub(crate) struct ServingPeriod {
     pub(crate) id: GenerationId,
     /// The major version of its data.
     pub(crate) version: u32,
@@ -28,9 +28,9 @@ pub(crate) struct Period {
 pub(crate) struct History {
     /// Grows with each change. A member with a higher one has seen what a restored store has forgotten.
     pub(crate) serial: u64,
-    pub(crate) current: Period,
+    pub(crate) current: ServingPeriod,
     /// The oldest first.
-    pub(crate) earlier: Vec<Period>,
+    pub(crate) earlier: Vec<ServingPeriod>,
     /// The generations that the members delete, or have lost.
     pub(crate) discarded: BTreeSet<GenerationId>,
     /// No member has the current generation, so it is restored from the archive.
@@ -38,7 +38,7 @@ pub(crate) struct History {
     pub(crate) is_lost: bool,
 }
 
-/// A restore, an import or an upgrade that is under way. It ends with its lease.
+/// Work on a copy of the data that is under way, such as a restore. It ends with its lease.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Operation {
     /// That of the generation which it prepares.
@@ -47,13 +47,13 @@ pub(crate) struct Operation {
     pub(crate) title: String,
     /// It runs on the node of this member.
     pub(crate) instance: InstanceId,
-    pub(crate) stage: Stage,
+    pub(crate) stage: OperationStage,
 }
 
 /// The members that an operation needs to have stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Stage {
+pub(crate) enum OperationStage {
     Serving,
     /// They stop first, so that none takes over.
     ReplicasStopped,
@@ -62,7 +62,7 @@ pub(crate) enum Stage {
 
 impl History {
     /// The history after a switch to `next`.
-    pub(crate) fn after(before: Option<&History>, next: Period) -> History {
+    pub(crate) fn after(before: Option<&History>, next: ServingPeriod) -> History {
         let Some(before) = before else {
             return History {
                 serial: 1,
@@ -99,17 +99,17 @@ impl History {
     }
 
     /// The period before the current one, if its data is still on the nodes.
-    pub(crate) fn previous(&self) -> Option<Period> {
+    pub(crate) fn previous(&self) -> Option<ServingPeriod> {
         self.earlier.last().copied().filter(|period| !self.discarded.contains(&period.id))
     }
 
     /// The newest first.
-    pub(crate) fn periods(&self) -> impl Iterator<Item = Period> {
+    pub(crate) fn periods(&self) -> impl Iterator<Item = ServingPeriod> {
         std::iter::once(self.current).chain(self.earlier.iter().rev().copied())
     }
 
     /// The period that contains a moment.
-    pub(crate) fn at(&self, moment: Time) -> Option<Period> {
+    pub(crate) fn at(&self, moment: Time) -> Option<ServingPeriod> {
         self.periods().find(|period| period.since <= moment)
     }
 
@@ -125,9 +125,9 @@ impl History {
 impl Operation {
     pub(crate) fn stops(&self, member: &InstanceId) -> bool {
         match self.stage {
-            Stage::Serving => false,
-            Stage::ReplicasStopped => *member != self.instance,
-            Stage::AllStopped => true,
+            OperationStage::Serving => false,
+            OperationStage::ReplicasStopped => *member != self.instance,
+            OperationStage::AllStopped => true,
         }
     }
 }
@@ -146,8 +146,11 @@ mod tests {
 
     /// Each period as its id and its first day.
     fn history(periods: &[(u32, u64)]) -> History {
-        let periods =
-            periods.iter().map(|(id, day)| Period { id: GenerationId(*id), version: 17, since: Time(day * DAY) });
+        let periods = periods.iter().map(|(id, day)| ServingPeriod {
+            id: GenerationId(*id),
+            version: 17,
+            since: Time(day * DAY),
+        });
         periods.fold(None, |before, next| Some(History::after(before.as_ref(), next))).expect("a period")
     }
 
@@ -178,7 +181,7 @@ mod tests {
         assert_eq!(restored.pruned().previous(), None);
         assert_eq!(numbers(restored.pruned().discarded), [1]);
 
-        let next = Period { id: GenerationId(3), version: 17, since: Time(30 * DAY) };
+        let next = ServingPeriod { id: GenerationId(3), version: 17, since: Time(30 * DAY) };
         let recovered = History::after(Some(&History { is_lost: true, ..restored }), next);
         assert_eq!((recovered.previous(), recovered.former().count(), recovered.serial), (None, 0, 3));
     }

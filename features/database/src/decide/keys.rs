@@ -24,7 +24,7 @@ pub(crate) struct Keys {
 
 /// The keys below `control/` at one revision.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Control {
+pub(crate) struct ControlState {
     pub(crate) settings: Option<Settings>,
     pub(crate) history: Option<History>,
     pub(crate) operation: Option<Operation>,
@@ -91,7 +91,7 @@ impl Keys {
     }
 }
 
-impl Control {
+impl ControlState {
     /// Takes one key. An unreadable history must not count as a missing one, so that is an error.
     pub(crate) fn add(&mut self, keys: &Keys, key: &str, value: &[u8]) -> serde_json::Result<()> {
         match key.strip_prefix(&keys.control()).unwrap_or_default() {

@@ -1,10 +1,14 @@
 //! The decisions about databases, and the values that the leader and the managers exchange.
 
+pub(crate) mod backups;
 pub(crate) mod dump;
 pub(crate) mod history;
 pub(crate) mod keys;
+pub(crate) mod primary;
 pub(crate) mod report;
+pub(crate) mod room;
 pub(crate) mod schedule;
 pub(crate) mod settings;
+pub(crate) mod standstill;
 pub(crate) mod tuning;
 pub(crate) mod upkeep;

@@ -1,5 +1,7 @@
-//! When the archive of a PostgreSQL makes a backup, and when it tests one.
+//! When the archive of a PostgreSQL makes a backup, tests one, or deletes some early.
 
+use super::backups::Backup;
+use regrow_control::doctor::resources::Capacity;
 use regrow_model::Time;
 use std::time::Duration;
 
@@ -8,21 +10,13 @@ const FULL_EVERY: Duration = Duration::from_secs(7 * 24 * 3_600);
 /// A restore replays at most so much of the write-ahead log.
 const DIFFERENTIAL_EVERY: Duration = Duration::from_secs(24 * 3_600);
 
-/// A backup in the archive.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Backup {
-    /// pgBackRest's name for it.
-    pub(crate) label: String,
-    pub(crate) is_full: bool,
-    pub(crate) began: Time,
-    pub(crate) ended: Time,
-}
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ArchiveStep {
     FullBackup,
     DifferentialBackup,
     Verification,
+    /// Deletes all before the newest full backup.
+    EarlyExpiry,
 }
 
 /// The state of the current generation's backups.
@@ -33,7 +27,11 @@ pub(crate) struct ArchiveState<'a> {
     pub(crate) complete_since: Time,
     /// The last test restore of this generation.
     pub(crate) tested: Option<TestRestore>,
+    /// When a test restore last succeeded.
+    pub(crate) verified: Option<Time>,
     pub(crate) verify_every: Duration,
+    /// In bytes.
+    pub(crate) disk: Capacity,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
@@ -49,6 +47,9 @@ impl ArchiveState<'_> {
         else {
             return Some(ArchiveStep::FullBackup);
         };
+        if self.must_make_room(full) {
+            return Some(ArchiveStep::EarlyExpiry);
+        }
         // Only the first failure counts as damage. Further full backups would only fill the disk.
         let first_failure = self.tested.filter(|test| test.failures == 1).map(|test| test.at);
         if now.since(full.began) >= FULL_EVERY || first_failure.is_some_and(|failed| full.ended < failed) {
@@ -60,6 +61,15 @@ impl ArchiveState<'_> {
         let is_test_due = self.tested.is_none_or(|test| now.since(test.at) >= self.verify_every);
         (is_test_due || first_failure.is_some()).then_some(ArchiveStep::Verification)
     }
+
+    /// Without room for the next full backup, none would ever expire, and the log would fill the disk. Older backups go only when
+    /// the newest full one has proved to work.
+    fn must_make_room(&self, newest_full: &Backup) -> bool {
+        let is_nearly_full = self.disk.free < self.disk.total / 10;
+        let has_older = self.backups.first() != Some(newest_full);
+        let is_proved = self.tested.is_some() && self.verified.is_some_and(|verified| verified >= newest_full.ended);
+        is_nearly_full && has_older && is_proved
+    }
 }
 
 #[cfg(test)]
@@ -69,6 +79,28 @@ mod tests {
 
     fn hour(number: u64) -> Time {
         Time(number * 3_600_000)
+    }
+
+    fn backup(at: u64, is_full: bool) -> Backup {
+        Backup { label: String::new(), is_full, began: hour(at), ended: hour(at) }
+    }
+
+    #[test]
+    fn a_full_disk_costs_only_backups_that_a_tested_one_follows() {
+        let both = [backup(1, true), backup(5, true)];
+        for (backups, verified, free, expected) in
+            [(&both[..], 6, 9, Some(EarlyExpiry)), (&both, 6, 10, None), (&both, 4, 9, None), (&both[1..], 6, 9, None)]
+        {
+            let state = ArchiveState {
+                backups,
+                complete_since: hour(0),
+                tested: Some(TestRestore { at: hour(verified), failures: 0 }),
+                verified: Some(hour(verified)),
+                verify_every: DIFFERENTIAL_EVERY,
+                disk: Capacity { free, total: 100 },
+            };
+            assert_eq!(state.due(hour(7)), expected, "{} {verified} {free}", backups.len());
+        }
     }
 
     #[test]
@@ -86,7 +118,6 @@ mod tests {
             (Some(3), None, 0, Some((2, 1)), 4, Some(Verification)),
             (Some(3), None, 0, Some((4, 2)), 5, None),
         ] {
-            let backup = |at, is_full| Backup { label: String::new(), is_full, began: hour(at), ended: hour(at) };
             let backups = Vec::from_iter(
                 full.map(|at| backup(at, true)).into_iter().chain(differential.map(|at| backup(at, false))),
             );
@@ -94,7 +125,9 @@ mod tests {
                 backups: &backups,
                 complete_since: hour(gap),
                 tested: tested.map(|(at, failures)| TestRestore { at: hour(at), failures }),
+                verified: None,
                 verify_every: DIFFERENTIAL_EVERY,
+                disk: Capacity { free: 50, total: 100 },
             };
             assert_eq!(state.due(hour(now)), expected, "{full:?} {differential:?} {gap} {tested:?} {now}");
         }

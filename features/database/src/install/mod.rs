@@ -17,9 +17,9 @@ use regrow_model::database::{AppDatabase, key_secret, login_secret};
 use regrow_text::Secret;
 
 /// The feature `app` calls this for each database of a release.
-pub struct Provider;
+pub struct DatabaseInstaller;
 
-impl DatabaseProvider for Provider {
+impl DatabaseProvider for DatabaseInstaller {
     fn prepare<'a>(
         &'a self,
         context: &'a Context,

@@ -6,6 +6,7 @@ use crate::credentials::Credentials;
 use crate::decide::settings::Settings;
 use crate::decide::tuning::NodeSize;
 use regrow_client::exit::say;
+use regrow_control::doctor::resources::Capacity;
 use regrow_model::database::variable;
 use regrow_model::{InstanceId, Name};
 use regrow_node::doctor;
@@ -49,8 +50,12 @@ impl Manager {
 
     pub(super) fn node_size(&self, settings: &Settings) -> Result<NodeSize, ManagerError> {
         let memory = doctor::memory().map_or(MEMORY_BYTES_DEFAULT, |memory| memory.total);
-        let disk = doctor::read_disk(&self.data).map_err(cannot("measure", &self.data))?;
-        Ok(NodeSize::new(memory, disk.bytes.total, settings.is_small))
+        Ok(NodeSize::new(memory, self.disk()?.total, settings.is_small))
+    }
+
+    /// The bytes of the disk that has its data.
+    pub(super) fn disk(&self) -> Result<Capacity, ManagerError> {
+        Ok(doctor::read_disk(&self.data).map_err(cannot("measure", &self.data))?.bytes)
     }
 }
 

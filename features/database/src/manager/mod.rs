@@ -54,7 +54,14 @@ enum Verb {
         arguments: Vec<String>,
     },
     /// Write a dump to standard output
-    Export,
+    Export {
+        /// Of the data of this moment, in milliseconds since 1970
+        #[arg(long)]
+        at: Option<u64>,
+        /// For pg_dump
+        #[arg(last = true)]
+        arguments: Vec<String>,
+    },
     /// Replace the data with the dump on standard input, or with that of another server
     Import,
     /// Replace the data with that of the archive
@@ -112,7 +119,10 @@ async fn of_postgres(manager: &Manager, settings: &Settings, verb: Verb) -> Resu
         Verb::Flush => postgres::archive::flush(manager, settings).await,
         Verb::Switchover { from, prefer } => postgres::switchover::run(manager, settings, &from, prefer.as_ref()).await,
         Verb::Shell { admin, arguments } => postgres::client::shell(manager, settings, admin, &arguments).await,
-        Verb::Export => postgres::client::export(manager, settings).await,
+        Verb::Export { at: None, arguments } => postgres::client::export(manager, settings, &arguments).await,
+        Verb::Export { at: Some(at), arguments } => {
+            postgres::restore::export(manager, settings, Time(at), &arguments).await
+        }
         Verb::Import => postgres::import::run(manager, settings).await,
         Verb::Restore { at } => postgres::restore::run(manager, settings, at.map(Time)).await,
         Verb::Empty => postgres::founding::start_empty(manager, settings).await,
@@ -131,7 +141,7 @@ async fn of_valkey(manager: &Manager, settings: &Settings, verb: Verb) -> Result
         Verb::Member => valkey::member::run(manager, settings).await,
         Verb::Switchover { from, .. } => valkey::client::switchover(manager, settings, &from).await,
         Verb::Shell { admin, arguments } => valkey::client::shell(manager, settings, admin, &arguments).await,
-        Verb::Export => valkey::client::export(manager, settings).await,
+        Verb::Export { .. } => valkey::client::export(manager, settings).await,
         Verb::Import => valkey::client::import(manager, settings).await,
         Verb::Archive
         | Verb::Flush

@@ -2,7 +2,7 @@
 
 use super::context::ProblemLog;
 use super::error::{ManagerError, cannot};
-use crate::decide::keys::{Control, Keys};
+use crate::decide::keys::{ControlState, Keys};
 use crate::decide::settings::Settings;
 use crate::store_access::{ACCESS_FILE, AUTHORITY_FILE, StoreAccess};
 use regrow_agent::json_key;
@@ -29,8 +29,8 @@ pub(super) struct DatabaseStore {
 }
 
 /// The keys below `control/`, with the revisions that a transaction compares.
-pub(super) struct Snapshot {
-    pub(super) control: Control,
+pub(super) struct ControlSnapshot {
+    pub(super) control: ControlState,
     pub(super) revision: Revision,
     /// 0 if there is no history.
     pub(super) history_revision: Revision,
@@ -69,10 +69,13 @@ impl DatabaseStore {
         Ok(client)
     }
 
-    pub(super) async fn snapshot(&self) -> Result<Snapshot, ManagerError> {
+    pub(super) async fn snapshot(&self) -> Result<ControlSnapshot, ManagerError> {
         let found = in_time(self.client()?.range(RangeRequest::prefix(self.keys.control()))).await?;
-        let mut snapshot =
-            Snapshot { control: Control::default(), revision: found.revision, history_revision: Revision(0) };
+        let mut snapshot = ControlSnapshot {
+            control: ControlState::default(),
+            revision: found.revision,
+            history_revision: Revision(0),
+        };
         for stored in found.kvs {
             let key = String::from_utf8_lossy(&stored.key).into_owned();
             if key == self.keys.history() {

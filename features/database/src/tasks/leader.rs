@@ -24,7 +24,7 @@ use std::time::{Duration, Instant};
 const PERIOD: Duration = Duration::from_secs(5);
 
 /// The work for one database, as the view has it.
-struct Wanted {
+struct DatabaseWork {
     name: Name,
     record: DatabaseRecord,
     settings: Option<Settings>,
@@ -33,7 +33,7 @@ struct Wanted {
 }
 
 /// The last complete round of a database.
-struct Served {
+struct LastRound {
     settings: Settings,
     at: Instant,
 }
@@ -47,14 +47,14 @@ enum UpkeepError {
 }
 
 pub(crate) async fn run(agent: Agent, mut ticker: Ticker) {
-    let mut served = BTreeMap::new();
+    let mut last_rounds = BTreeMap::new();
     loop {
         super::next_round(&agent, &mut ticker, PERIOD, |view, _| !view.databases.is_empty()).await;
-        let Ok(all) = agent.report(|snapshot| wanted(&snapshot.view)).await else { return };
-        served.retain(|name, _| all.iter().any(|database| database.name == *name));
+        let Ok(all) = agent.report(|snapshot| work_of(&snapshot.view)).await else { return };
+        last_rounds.retain(|name, _| all.iter().any(|database| database.name == *name));
         let mut result = Ok(());
         for database in all {
-            let kept = keep(&agent, &database, &mut served).await;
+            let kept = keep(&agent, &database, &mut last_rounds).await;
             result = result.and(kept.map_err(|error| format!("database {}: {error}", database.name)));
         }
         if let Some(error) = ticker.report(&result) {
@@ -63,8 +63,8 @@ pub(crate) async fn run(agent: Agent, mut ticker: Ticker) {
     }
 }
 
-fn wanted(view: &View) -> Vec<Wanted> {
-    let of_database = |name: &Name, record: &DatabaseRecord| Wanted {
+fn work_of(view: &View) -> Vec<DatabaseWork> {
+    let of_database = |name: &Name, record: &DatabaseRecord| DatabaseWork {
         name: name.clone(),
         record: record.clone(),
         settings: Settings::of(view, name, record),
@@ -74,20 +74,24 @@ fn wanted(view: &View) -> Vec<Wanted> {
     view.databases.iter().map(|(name, record)| of_database(name, record)).collect()
 }
 
-async fn keep(agent: &Agent, database: &Wanted, served: &mut BTreeMap<Name, Served>) -> Result<(), UpkeepError> {
+async fn keep(
+    agent: &Agent,
+    database: &DatabaseWork,
+    last_rounds: &mut BTreeMap<Name, LastRound>,
+) -> Result<(), UpkeepError> {
     let name = &database.name;
     let keys = Keys::of(name);
     if database.is_forgotten {
         return forget(agent, name, &keys).await;
     }
     let Some(settings) = &database.settings else { return Ok(()) };
-    if served.get(name).is_some_and(|last| last.settings == *settings && last.at.elapsed() < PERIOD) {
+    if last_rounds.get(name).is_some_and(|last| last.settings == *settings && last.at.elapsed() < PERIOD) {
         return Ok(());
     }
     if database.record.is_lost {
         mark_lost(agent, name, &keys).await?;
     }
-    if !served.contains_key(name) {
+    if !last_rounds.contains_key(name) {
         create_token(agent, name, &keys).await?;
     }
     let (mut key, stored) = JsonKey::read::<Settings>(&agent.store, keys.settings()).await?;
@@ -107,7 +111,7 @@ async fn keep(agent: &Agent, database: &Wanted, served: &mut BTreeMap<Name, Serv
         tracing::info!("database {name}: the node of its archive is gone, so {instance} starts empty on {node}");
         agent.command(Command::Move { instance, node }).await?;
     }
-    served.insert(name.clone(), Served { settings: settings.clone(), at: Instant::now() });
+    last_rounds.insert(name.clone(), LastRound { settings: settings.clone(), at: Instant::now() });
     Ok(())
 }
 

@@ -4,9 +4,9 @@
 
 use super::client::Leader;
 use super::folders::{remove_folder, until_full, write_private};
-use super::pgbackrest::{self, Stanza};
-use super::restore;
-use crate::decide::history::{GenerationId, History, Period};
+use super::{pgbackrest, restore};
+use crate::decide::backups::Stanza;
+use crate::decide::history::{GenerationId, History, ServingPeriod};
 use crate::decide::report::{ArchiveReport, PrimaryReport};
 use crate::decide::schedule::{ArchiveState, ArchiveStep, TestRestore};
 use crate::decide::settings::Settings;
@@ -14,6 +14,7 @@ use crate::manager::context::{Manager, ProblemLog, stop_signal};
 use crate::manager::error::{ManagerError, cannot};
 use crate::manager::program;
 use crate::manager::store::RETRY_PAUSE;
+use regrow_backoff::Backoff;
 use regrow_client::exit::say;
 use regrow_model::Time;
 use regrow_node::clock::now;
@@ -26,11 +27,13 @@ use tokio::time::Instant;
 const PERIOD: Duration = Duration::from_secs(30);
 /// A failover can break a backup, so the first failures are no problem yet.
 const FAILURES_TOLERATED: u32 = 2;
-const FAILURE_PAUSE_MAX: Duration = Duration::from_secs(600);
+const BACKUP_BACKOFF: Backoff = Backoff::secs(10, 600);
+/// The time that a copy of the archive waits for the first backup.
+const FIRST_BACKUP_TIME_MAX: Duration = Duration::from_secs(60);
 /// Outside the data, so that it is in no backup.
 const TEST_FOLDER: &str = "/tmp/test-restore";
 
-struct Keeper<'a> {
+struct Archiver<'a> {
     manager: &'a Manager,
     /// The repository may be an older copy, so its write-ahead log counts as complete only from this moment on.
     started: Time,
@@ -55,13 +58,13 @@ pub(in crate::manager) async fn run(manager: &Manager, settings: &Settings) -> R
     pgbackrest::configure_archive(manager, settings)?;
     let mut server = pgbackrest::start_server()?;
     let tests = std::fs::read(tests_file(manager)).ok().and_then(|json| serde_json::from_slice(&json).ok());
-    let mut keeper =
-        Keeper { manager, started: now(), failures: 0, backup_error: None, tests: tests.unwrap_or_default() };
+    let mut archiver =
+        Archiver { manager, started: now(), failures: 0, backup_error: None, tests: tests.unwrap_or_default() };
     tokio::select! {
         biased;
         () = stop => Ok(()),
         error = program::ended("pgBackRest's server", &mut server) => Err(error),
-        never = keeper.keep() => match never {},
+        never = archiver.keep() => match never {},
     }
 }
 
@@ -69,7 +72,7 @@ pub(in crate::manager) async fn run(manager: &Manager, settings: &Settings) -> R
 pub(in crate::manager) async fn flush(manager: &Manager, settings: &Settings) -> Result<(), ManagerError> {
     super::operation::flush_if_possible(manager, settings).await;
     pgbackrest::configure_archive(manager, settings)?;
-    let deadline = Instant::now() + Duration::from_secs(60);
+    let deadline = Instant::now() + FIRST_BACKUP_TIME_MAX;
     while pgbackrest::stanzas().await?.iter().all(|stanza| stanza.backups.is_empty()) {
         if Instant::now() > deadline {
             return Err(ManagerError::Timeout("the first backup of the database"));
@@ -79,7 +82,7 @@ pub(in crate::manager) async fn flush(manager: &Manager, settings: &Settings) ->
     Ok(())
 }
 
-impl Keeper<'_> {
+impl Archiver<'_> {
     async fn keep(&mut self) -> Infallible {
         let store = &self.manager.store;
         let mut log = ProblemLog::default();
@@ -112,12 +115,18 @@ impl Keeper<'_> {
             backups: &stanza.backups,
             complete_since: whole_seconds(self.started.max(primary.archive_gap_at.unwrap_or_default())),
             tested: self.tests.last.filter(|(id, _)| *id == period.id).map(|(_, test)| test),
+            verified: self.tests.succeeded,
             verify_every: settings.verify_every.0,
+            disk: self.manager.disk()?,
         };
         match state.due(now()) {
             Some(ArchiveStep::FullBackup) => Ok(self.back_up(settings, "full").await),
             Some(ArchiveStep::DifferentialBackup) => Ok(self.back_up(settings, "diff").await),
             Some(ArchiveStep::Verification) => self.verify(period, stanza, state.tested).await.map(|()| Duration::ZERO),
+            Some(ArchiveStep::EarlyExpiry) => {
+                say("regrow: the disk is nearly full, so all before the newest full backup is deleted");
+                pgbackrest::expire_all_but_newest(period.id).await.map(|()| RETRY_PAUSE)
+            }
             None => Ok(PERIOD.min(settings.verify_every.0)),
         }
     }
@@ -158,10 +167,15 @@ impl Keeper<'_> {
         };
         say(format!("regrow: cannot make a backup: {error}"));
         self.failures = self.failures.saturating_add(1);
-        RETRY_PAUSE.saturating_mul(4_u32.saturating_pow(self.failures)).min(FAILURE_PAUSE_MAX)
+        BACKUP_BACKOFF.after(self.failures)
     }
 
-    async fn verify(&mut self, period: Period, stanza: &Stanza, last: Option<TestRestore>) -> Result<(), ManagerError> {
+    async fn verify(
+        &mut self,
+        period: ServingPeriod,
+        stanza: &Stanza,
+        last: Option<TestRestore>,
+    ) -> Result<(), ManagerError> {
         let folder = Path::new(TEST_FOLDER).with_extension(self.manager.instance.group.as_str());
         let result = tokio::select! {
             result = restore_for_test(period, stanza, &folder) => result,
@@ -197,7 +211,7 @@ impl Keeper<'_> {
 }
 
 /// pgBackRest compares each file with its checksum, and PostgreSQL each record of the write-ahead log.
-async fn restore_for_test(period: Period, stanza: &Stanza, folder: &Path) -> Result<(), ManagerError> {
+async fn restore_for_test(period: ServingPeriod, stanza: &Stanza, folder: &Path) -> Result<(), ManagerError> {
     let newest = stanza.backups.last().ok_or(ManagerError::NoBackup)?;
     std::fs::create_dir_all(folder).map_err(cannot("create", folder))?;
     let standalone = restore::recover(period, stanza, newest, None, &folder.join("data")).await?;

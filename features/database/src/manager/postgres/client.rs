@@ -1,7 +1,7 @@
 //! Talks to a PostgreSQL through its own clients.
 
 use super::{RUN_FOLDER, SUPERUSER};
-use crate::decide::history::Period;
+use crate::decide::history::ServingPeriod;
 use crate::decide::settings::Settings;
 use crate::manager::context::Manager;
 use crate::manager::error::ManagerError;
@@ -36,7 +36,7 @@ pub(super) struct Server {
 pub(super) struct Leader {
     pub(super) instance: InstanceId,
     pub(super) server: Server,
-    pub(super) period: Period,
+    pub(super) period: ServingPeriod,
 }
 
 impl Server {
@@ -72,6 +72,13 @@ impl Server {
         command.args(["--no-psqlrc", "--quiet", "--no-align", "--tuples-only", "--set=ON_ERROR_STOP=1"]);
         // Without a replica, these commits would wait for ever. All of them are repeated if they are lost.
         command.env("PGOPTIONS", "-c synchronous_commit=local -c client_min_messages=error");
+        command
+    }
+
+    /// pg_dump for the app's database. It stays the superuser, because row security can hide rows even from their owner.
+    pub(super) fn dump(&self, arguments: &[String]) -> Command {
+        let mut command = self.of_app().command("pg_dump");
+        command.arg("--format=custom").args(arguments);
         command
     }
 
@@ -135,8 +142,11 @@ pub(in crate::manager) async fn shell(
     Err(program::become_program(server.command("psql").args(arguments)))
 }
 
-pub(in crate::manager) async fn export(manager: &Manager, settings: &Settings) -> Result<(), ManagerError> {
-    // Row security can hide rows even from their owner.
-    let server = Leader::find(manager, settings).await?.server.of_app();
-    Err(program::become_program(server.command("pg_dump").arg("--format=custom")))
+pub(in crate::manager) async fn export(
+    manager: &Manager,
+    settings: &Settings,
+    arguments: &[String],
+) -> Result<(), ManagerError> {
+    let primary = Leader::find(manager, settings).await?.server;
+    Err(program::become_program(&mut primary.dump(arguments)))
 }

@@ -3,9 +3,11 @@
 
 use super::client::{Leader, Server};
 use super::{patroni, room, setup};
-use crate::decide::history::{GenerationId, Period};
+use crate::decide::history::{GenerationId, ServingPeriod};
+use crate::decide::primary::PrimaryRound;
 use crate::decide::report::PrimaryReport;
 use crate::decide::settings::{Archive, Settings};
+use crate::decide::standstill::Standstill;
 use crate::manager::context::{Manager, ProblemLog};
 use crate::manager::error::ManagerError;
 use regrow_client::exit::say;
@@ -13,17 +15,12 @@ use regrow_model::database::APP_ROLE;
 use regrow_node::clock::now;
 use serde::Deserialize;
 use serde_json::json;
-use std::collections::BTreeMap;
 use std::convert::Infallible;
-use std::time::Duration;
-use tokio::time::Instant;
+use std::time::{Duration, Instant};
 
 const PERIOD: Duration = Duration::from_secs(10);
-/// A segment that waits for so long shows a broken archive. The archive's own start takes much less.
-const ARCHIVE_DELAY_MAX: Duration = Duration::from_secs(120);
-/// A replica that neither streams nor replays for so long beside a primary lacks a part of the write-ahead log, or is damaged.
-const STANDSTILL_MAX: Duration = Duration::from_secs(120);
-const SEGMENT_BYTES: u64 = 16 << 20;
+/// While PostgreSQL starts, an app may be waiting for its login.
+const START_PERIOD: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
 struct Duties {
@@ -31,8 +28,7 @@ struct Duties {
     set_up_for: Option<(GenerationId, Settings)>,
     /// It has written a report since it became the primary.
     has_reported: bool,
-    /// The position of a replica that does not stream, and since when it is there.
-    standstill: Option<(Option<String>, Instant)>,
+    standstill: Option<Standstill>,
 }
 
 #[derive(Deserialize)]
@@ -40,15 +36,6 @@ struct Recovery {
     is_replica: bool,
     is_streaming: bool,
     position: Option<String>,
-}
-
-#[derive(Deserialize)]
-struct Figures {
-    size_bytes: Option<u64>,
-    lag_bytes: Option<BTreeMap<String, u64>>,
-    unarchived_segments: u64,
-    /// The age of the oldest of them.
-    unarchived_seconds: Option<f64>,
 }
 
 const RECOVERY: &str = "select json_build_object(
@@ -78,13 +65,17 @@ pub(super) async fn run(manager: &Manager) -> Infallible {
 }
 
 impl Duties {
-    /// It is short while PostgreSQL starts, because an app may be waiting for its login.
     fn pause(&self) -> Duration {
-        let is_starting = self.standstill.as_ref().is_some_and(|(_, since)| since.elapsed() < PERIOD);
-        if is_starting { Duration::from_secs(1) } else { PERIOD }
+        let is_starting = self.standstill.as_ref().is_some_and(|standstill| standstill.may_be_starting(Instant::now()));
+        if is_starting { START_PERIOD } else { PERIOD }
     }
 
-    async fn round(&mut self, manager: &Manager, settings: &Settings, period: Period) -> Result<(), ManagerError> {
+    async fn round(
+        &mut self,
+        manager: &Manager,
+        settings: &Settings,
+        period: ServingPeriod,
+    ) -> Result<(), ManagerError> {
         room::report(manager).await?;
         let server = Server::local(period.version, settings.ports().server)?;
         match server.query_json::<Recovery>(RECOVERY).await {
@@ -110,30 +101,20 @@ impl Duties {
     ) -> Result<(), ManagerError> {
         let store = &manager.store;
         let setup_error = self.set_up(manager, settings, id, server).await.err().map(|error| error.to_string());
-        let figures: Figures = server.query_json(&figures_query()).await?;
-        let replicas = figures.lag_bytes.unwrap_or_default().into_iter();
-        let lag_bytes = BTreeMap::from_iter(replicas.filter_map(|(name, lag)| Some((name.parse().ok()?, lag))));
+        let unarchived_bytes_max = manager.node_size(settings)?.unarchived_max() << 20;
+        let round = PrimaryRound {
+            figures: server.query_json(&figures_query()).await?,
+            unarchived_bytes_max: (settings.archive != Archive::None).then_some(unarchived_bytes_max),
+            is_first: !self.has_reported,
+            setup_error,
+        };
 
-        // A single instance that grows must not refuse commits while its first replica copies the data.
-        let has_replica = settings.is_replicated() && !lag_bytes.is_empty();
-        let is_strict = has_replica || patroni::is_strict(manager, settings, id).await?;
+        let was_strict = patroni::is_strict(manager, settings, id).await?;
+        let is_strict = round.is_strict(settings.is_replicated(), was_strict);
         store.put(store.keys.of_patroni(id, "config"), &patroni::shared_config(settings, is_strict)).await?;
 
-        let is_late = figures.unarchived_seconds.is_some_and(|age| age > ARCHIVE_DELAY_MAX.as_secs_f64());
-        let unarchived_bytes = figures.unarchived_segments * SEGMENT_BYTES;
-        let is_near_limit = unarchived_bytes > (manager.node_size(settings)?.unarchived_max() << 20) / 2;
-        let is_stuck = (is_late || is_near_limit) && settings.archive != Archive::None;
-        // The former primary may have failed before it had archived all its segments.
-        let may_have_gap = is_stuck || !self.has_reported;
         let earlier: PrimaryReport = store.get(store.keys.primary_report()).await?.unwrap_or_default();
-        let report = PrimaryReport {
-            version: None,
-            size_bytes: figures.size_bytes,
-            lag_bytes,
-            setup_error,
-            unarchived_bytes: is_stuck.then_some(unarchived_bytes),
-            archive_gap_at: may_have_gap.then(now).or(earlier.archive_gap_at),
-        };
+        let report = round.report(&earlier, now());
         store.put(store.keys.primary_report(), &report).await?;
         self.has_reported = true;
         room::hand_over_if_full(manager, settings, report.lag_bytes.keys()).await
@@ -165,13 +146,14 @@ impl Duties {
     ) -> Result<(), ManagerError> {
         self.set_up_for = None;
         self.has_reported = false;
-        self.standstill.take_if(|(last, _)| position.is_some() && *last != position);
-        let (_, since) = self.standstill.get_or_insert_with(|| (position, Instant::now()));
-        // Its data is deleted, so another member must have all commits, and must have been there to copy from.
-        if since.elapsed() >= PERIOD && !has_other_primary(manager, settings).await {
-            *since = Instant::now() - PERIOD;
+        let now = Instant::now();
+        let earlier = self.standstill.take();
+        let standstill = self.standstill.insert(Standstill::at(position, earlier, now));
+        if standstill.may_be_starting(now) {
+            return Ok(());
         }
-        if since.elapsed() < STANDSTILL_MAX {
+        standstill.observe(has_other_primary(manager, settings).await, now);
+        if !standstill.needs_new_copy(now) {
             return Ok(());
         }
         self.standstill = None;

@@ -2,7 +2,7 @@
 
 use super::client::Server;
 use super::founding::start_new;
-use super::operation::{Running, replace_data};
+use super::operation::{RunningOperation, replace_data};
 use super::setup;
 use crate::decide::dump::{DumpError, DumpFormat, DumpScan};
 use crate::decide::settings::Settings;
@@ -20,15 +20,19 @@ use std::process::Stdio;
 const LINE_BYTES_MAX: u64 = 64 << 10;
 
 pub(in crate::manager) async fn run(manager: &Manager, settings: &Settings) -> Result<(), ManagerError> {
-    let fill = async |running: &Running<'_>| prepare(manager, settings, running).await;
+    let fill = async |operation: &RunningOperation<'_>| prepare(manager, settings, operation).await;
     replace_data(manager, settings, "an import", fill).await
 }
 
-async fn prepare(manager: &Manager, settings: &Settings, running: &Running<'_>) -> Result<u32, ManagerError> {
-    let (standalone, version) = start_new(manager, settings, running).await?;
+async fn prepare(
+    manager: &Manager,
+    settings: &Settings,
+    operation: &RunningOperation<'_>,
+) -> Result<u32, ManagerError> {
+    let (standalone, version) = start_new(manager, settings, operation).await?;
     let server = standalone.server.of_app();
-    let (dump, format) = receive(&server, running).await?;
-    let scan = scan(&server, running, &dump, format).await?;
+    let (dump, format) = receive(&server, operation).await?;
+    let scan = scan(&server, operation, &dump, format).await?;
 
     say("Loading the dump.");
     let create = |role: &String| {
@@ -51,8 +55,8 @@ async fn prepare(manager: &Manager, settings: &Settings, running: &Running<'_>) 
 }
 
 /// Saves the dump as a file, without compression by gzip.
-async fn receive(server: &Server, running: &Running<'_>) -> Result<(PathBuf, DumpFormat), ManagerError> {
-    let received = running.file("dump");
+async fn receive(server: &Server, operation: &RunningOperation<'_>) -> Result<(PathBuf, DumpFormat), ManagerError> {
+    let received = operation.file("dump");
     match std::env::var(SOURCE_VARIABLE) {
         Ok(url) => {
             say("Dumping the other server.");
@@ -62,7 +66,7 @@ async fn receive(server: &Server, running: &Running<'_>) -> Result<(PathBuf, Dum
     }
     match format_of(&received)? {
         DumpFormat::Gzip => {
-            let unpacked = running.file("unpacked");
+            let unpacked = operation.file("unpacked");
             program::run(program::command("gzip").arg("-dc").stdin(open(&received)?).stdout(create(&unpacked)?))
                 .await?;
             Ok((unpacked.clone(), format_of(&unpacked)?))
@@ -87,13 +91,13 @@ async fn dump_server(local: &Server, url: &str, to: &Path) -> Result<(), Manager
 
 async fn scan(
     server: &Server,
-    running: &Running<'_>,
+    operation: &RunningOperation<'_>,
     dump: &Path,
     format: DumpFormat,
 ) -> Result<DumpScan, ManagerError> {
     let mut sql = dump.to_owned();
     if format == DumpFormat::Archive {
-        sql = running.file("schema.sql");
+        sql = operation.file("schema.sql");
         let mut schema = server.command("pg_restore");
         program::output(schema.args(["--schema-only", "--no-owner", "--no-acl", "--file"]).arg(&sql).arg(dump)).await?;
     }

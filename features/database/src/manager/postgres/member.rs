@@ -5,12 +5,12 @@
 use super::folders::{MemberFolder, remove_folder};
 use super::{duties, founding, patroni, pgbackrest};
 use crate::decide::history::{GenerationId, History};
-use crate::decide::keys::Control;
+use crate::decide::keys::ControlState;
 use crate::decide::settings::Settings;
 use crate::manager::context::{Manager, ProblemLog, stop_signal};
 use crate::manager::error::ManagerError;
 use crate::manager::program;
-use crate::manager::store::{RETRY_PAUSE, Snapshot, in_time};
+use crate::manager::store::{ControlSnapshot, RETRY_PAUSE, in_time};
 use regrow_agent::json_key::put;
 use regrow_client::exit::say;
 use regrow_store::{Compare, CompareOp, CompareTarget, DeleteRangeRequest, Op, Revision, Store, TxnRequest};
@@ -90,12 +90,12 @@ impl Member<'_> {
     }
 
     /// The history that this member knows, if the store was restored to a time before it.
-    fn history_missing_in(&self, control: &Control) -> Option<History> {
+    fn history_missing_in(&self, control: &ControlState) -> Option<History> {
         let known = self.folder.remembered_history().filter(|known| self.folder.has(known.current.id))?;
         control.history.as_ref().is_none_or(|stored| stored.serial < known.serial).then_some(known)
     }
 
-    async fn restore_history(&self, history: &History, snapshot: &Snapshot) -> Result<(), ManagerError> {
+    async fn restore_history(&self, history: &History, snapshot: &ControlSnapshot) -> Result<(), ManagerError> {
         say(format!("regrow: the store has forgotten {}, so this member writes it there again", history.current.id));
         let store = &self.manager.store;
         let unchanged = CompareTarget::ModRevision(snapshot.history_revision);
@@ -108,7 +108,7 @@ impl Member<'_> {
         in_time(store.client()?.txn(TxnRequest { compare, success, failure: Vec::new() })).await.map(drop)
     }
 
-    async fn run_generation(&mut self, control: &Control, settings: &Settings) -> Result<(), ManagerError> {
+    async fn run_generation(&mut self, control: &ControlState, settings: &Settings) -> Result<(), ManagerError> {
         let wanted = control.generation_for(&self.manager.instance);
         if self.patroni.as_ref().map(|(running, _)| *running) != wanted {
             self.stop_patroni().await;
@@ -138,7 +138,7 @@ impl Member<'_> {
     }
 
     /// Deletes the files of operations that have ended, and the generations that a user has discarded.
-    async fn tidy(&self, control: &Control, workspaces: Vec<PathBuf>) -> Result<(), ManagerError> {
+    async fn tidy(&self, control: &ControlState, workspaces: Vec<PathBuf>) -> Result<(), ManagerError> {
         let history = control.history.as_ref();
         for period in history.iter().flat_map(|history| &history.earlier) {
             // This member was down while that generation served.

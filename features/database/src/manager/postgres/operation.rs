@@ -6,7 +6,7 @@
 use super::client::Leader;
 use super::folders::{MemberFolder, remove_folder, until_full};
 use super::{patroni, room};
-use crate::decide::history::{GenerationId, History, Operation, Period, Stage};
+use crate::decide::history::{GenerationId, History, Operation, OperationStage, ServingPeriod};
 use crate::decide::settings::{Archive, Settings};
 use crate::manager::context::Manager;
 use crate::manager::error::{ManagerError, cannot};
@@ -28,7 +28,7 @@ const START_TIME_MAX: Duration = Duration::from_secs(180);
 const STOP_TIME_MAX: Duration = Duration::from_secs(90);
 
 /// The only operation of its database.
-pub(super) struct Running<'a> {
+pub(super) struct RunningOperation<'a> {
     manager: &'a Manager,
     settings: &'a Settings,
     record: Operation,
@@ -38,51 +38,60 @@ pub(super) struct Running<'a> {
     history_revision: Revision,
 }
 
-/// Runs `prepare`, which fills [`Running::data`] and returns its major version, and switches to that data.
+/// Runs `prepare`, which fills [`RunningOperation::data`] and returns its major version, and switches to that data.
 pub(super) async fn replace_data(
     manager: &Manager,
     settings: &Settings,
     title: &str,
-    prepare: impl AsyncFnOnce(&Running<'_>) -> Result<u32, ManagerError>,
+    prepare: impl AsyncFnOnce(&RunningOperation<'_>) -> Result<u32, ManagerError>,
 ) -> Result<(), ManagerError> {
-    let running = Running::begin(manager, settings, title).await?;
-    let prepared = tokio::select! {
-        prepared = running.prepare(prepare) => prepared,
-        error = running.keep_lease() => Err(error),
-        error = until_full(&manager.data) => Err(error),
-    };
+    let operation = RunningOperation::begin(manager, settings, title).await?;
+    let prepared = operation.in_workspace(operation.prepare(prepare)).await;
     let result = match prepared {
-        Ok(version) => running.switch_to(running.record.id, version).await,
+        Ok(version) => operation.switch_to(operation.record.id, version).await,
         Err(error) => Err(ManagerError::Unchanged(Box::new(error))),
     };
     // The member deletes the workspace. A switch whose response was lost may need it.
-    running.end().await;
+    operation.end().await;
+    result
+}
+
+/// Runs `work`, which needs [`RunningOperation::data`] only while it runs.
+pub(super) async fn with_workspace(
+    manager: &Manager,
+    settings: &Settings,
+    title: &str,
+    work: impl AsyncFnOnce(&RunningOperation<'_>) -> Result<(), ManagerError>,
+) -> Result<(), ManagerError> {
+    let operation = RunningOperation::begin(manager, settings, title).await?;
+    let result = operation.in_workspace(work(&operation)).await;
+    operation.end().await;
     result
 }
 
 pub(in crate::manager) async fn undo(manager: &Manager, settings: &Settings) -> Result<(), ManagerError> {
     flush_if_possible(manager, settings).await;
-    let running = Running::begin(manager, settings, "a return to earlier data").await?;
-    let result = match running.history.as_ref().and_then(History::previous) {
+    let operation = RunningOperation::begin(manager, settings, "a return to earlier data").await?;
+    let result = match operation.history.as_ref().and_then(History::previous) {
         // Patroni would wait for ever for a member that has it.
         Some(previous) if MemberFolder(&manager.data).has(previous.id) => {
-            running.switch_to(previous.id, previous.version).await
+            operation.switch_to(previous.id, previous.version).await
         }
         Some(_) | None => Err(ManagerError::NoWayBack),
     };
-    running.end().await;
+    operation.end().await;
     result
 }
 
 pub(in crate::manager) async fn prune(manager: &Manager, settings: &Settings) -> Result<(), ManagerError> {
     // While the current generation does not serve, an earlier one may be all that is left.
     Leader::find(manager, settings).await?;
-    let running = Running::begin(manager, settings, "a deletion of earlier data").await?;
-    let result = match &running.history {
-        Some(history) => running.commit(&history.pruned(), Vec::new()).await,
+    let operation = RunningOperation::begin(manager, settings, "a deletion of earlier data").await?;
+    let result = match &operation.history {
+        Some(history) => operation.commit(&history.pruned(), Vec::new()).await,
         None => Ok(()),
     };
-    running.end().await;
+    operation.end().await;
     result
 }
 
@@ -122,8 +131,12 @@ pub(super) async fn flush_if_possible(manager: &Manager, settings: &Settings) {
     }
 }
 
-impl<'a> Running<'a> {
-    async fn begin(manager: &'a Manager, settings: &'a Settings, title: &str) -> Result<Running<'a>, ManagerError> {
+impl<'a> RunningOperation<'a> {
+    async fn begin(
+        manager: &'a Manager,
+        settings: &'a Settings,
+        title: &str,
+    ) -> Result<RunningOperation<'a>, ManagerError> {
         let store = &manager.store;
         let snapshot = store.snapshot().await?;
         if let Some(other) = snapshot.control.operation {
@@ -134,9 +147,9 @@ impl<'a> Running<'a> {
             id: GenerationId(u32::from_le_bytes(regrow_sys::random::random_bytes())),
             title: title.to_owned(),
             instance: manager.instance.clone(),
-            stage: Stage::Serving,
+            stage: OperationStage::Serving,
         };
-        let running = Running {
+        let operation = RunningOperation {
             manager,
             settings,
             record,
@@ -145,10 +158,10 @@ impl<'a> Running<'a> {
             history_revision: snapshot.history_revision,
         };
         let is_free = Compare::new(store.keys.operation(), CompareOp::Equal, CompareTarget::Version(0));
-        if running.transact(is_free, vec![running.announce(Stage::Serving)]).await? {
-            return Ok(running);
+        if operation.transact(is_free, vec![operation.announce(OperationStage::Serving)]).await? {
+            return Ok(operation);
         }
-        running.end().await;
+        operation.end().await;
         Err(ManagerError::Busy("another operation".to_owned()))
     }
 
@@ -159,11 +172,11 @@ impl<'a> Running<'a> {
 
     /// A path for other files.
     pub(super) fn file(&self, name: &str) -> PathBuf {
-        MemberFolder(&self.manager.data).workspace(self.record.id).join(name)
+        self.workspace().join(name)
     }
 
     /// Returns when all members that the stage stops have said so.
-    pub(super) async fn stop_members(&self, stage: Stage) -> Result<(), ManagerError> {
+    pub(super) async fn stop_members(&self, stage: OperationStage) -> Result<(), ManagerError> {
         if !self.transact(self.holds_lease(), vec![self.announce(stage)]).await? {
             return Err(ManagerError::LeaseLost);
         }
@@ -195,14 +208,28 @@ impl<'a> Running<'a> {
         if self.transact(self.holds_lease(), changes).await? { Ok(()) } else { Err(ManagerError::LeaseLost) }
     }
 
-    async fn prepare(
-        &self,
-        fill: impl AsyncFnOnce(&Running<'_>) -> Result<u32, ManagerError>,
-    ) -> Result<u32, ManagerError> {
-        let workspace = MemberFolder(&self.manager.data).workspace(self.record.id);
+    /// Creates the workspace, and ends the work early if the lease is lost or the disk gets full.
+    async fn in_workspace<T>(&self, work: impl Future<Output = Result<T, ManagerError>>) -> Result<T, ManagerError> {
+        let workspace = self.workspace();
         remove_folder(&workspace).await?;
         std::fs::create_dir_all(&workspace).map_err(cannot("create", &workspace))?;
+        tokio::select! {
+            result = work => result,
+            error = self.keep_lease() => Err(error),
+            error = until_full(&self.manager.data) => Err(error),
+        }
+    }
+
+    fn workspace(&self) -> PathBuf {
+        MemberFolder(&self.manager.data).workspace(self.record.id)
+    }
+
+    async fn prepare(
+        &self,
+        fill: impl AsyncFnOnce(&RunningOperation<'_>) -> Result<u32, ManagerError>,
+    ) -> Result<u32, ManagerError> {
         let version = fill(self).await?;
+        let workspace = self.workspace();
         let folder = std::fs::File::open(&workspace).map_err(cannot("open", &workspace))?;
         let synced = tokio::task::spawn_blocking(move || Ok(rustix::fs::syncfs(folder)?)).await;
         synced.unwrap_or_else(|error| Err(error.into())).map_err(cannot("sync", &workspace))?;
@@ -226,7 +253,7 @@ impl<'a> Running<'a> {
     }
 
     async fn switch_to(&self, id: GenerationId, version: u32) -> Result<(), ManagerError> {
-        let history = History::after(self.history.as_ref(), Period { id, version, since: now() });
+        let history = History::after(self.history.as_ref(), ServingPeriod { id, version, since: now() });
         let config = patroni::shared_config(self.settings, self.settings.is_replicated());
         self.commit(&history, vec![Op::Put(put(self.manager.store.keys.of_patroni(id, "config"), &config))]).await
     }
@@ -259,7 +286,7 @@ impl<'a> Running<'a> {
         Compare::new(self.manager.store.keys.operation(), CompareOp::Equal, CompareTarget::Lease(self.lease))
     }
 
-    fn announce(&self, stage: Stage) -> Op {
+    fn announce(&self, stage: OperationStage) -> Op {
         let request = put(self.manager.store.keys.operation(), &Operation { stage, ..self.record.clone() });
         Op::Put(PutRequest { lease: self.lease, ..request })
     }

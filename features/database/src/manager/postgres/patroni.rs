@@ -3,7 +3,7 @@
 use super::certificates::{KEY, SERVER_CERTIFICATE};
 use super::folders::{MemberFolder, update_private};
 use super::{BASE_PARAMETERS, REPLICATION_USER, RUN_FOLDER, SUPERUSER, pgbackrest};
-use crate::decide::history::{GenerationId, Period};
+use crate::decide::history::{GenerationId, ServingPeriod};
 use crate::decide::settings::{Archive, Settings};
 use crate::manager::context::Manager;
 use crate::manager::error::ManagerError;
@@ -28,7 +28,11 @@ const RESPONSE_BYTES_MAX: usize = 4_096;
 const RESPONSE_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// Writes this member's configuration, and returns whether it has changed.
-pub(super) async fn configure(manager: &Manager, settings: &Settings, period: Period) -> Result<bool, ManagerError> {
+pub(super) async fn configure(
+    manager: &Manager,
+    settings: &Settings,
+    period: ServingPeriod,
+) -> Result<bool, ManagerError> {
     let ports = settings.ports();
     let api = authority(&manager.address, ports.failover);
     let server = authority(&manager.address, ports.server);
@@ -150,7 +154,7 @@ fn store_section(manager: &Manager) -> Result<Value, ManagerError> {
     Ok(section)
 }
 
-fn parameters(manager: &Manager, settings: &Settings, period: Period) -> Result<Value, ManagerError> {
+fn parameters(manager: &Manager, settings: &Settings, period: ServingPeriod) -> Result<Value, ManagerError> {
     let mut parameters = json!({
         "unix_socket_directories": RUN_FOLDER,
         // Some drivers, such as Go's, insist on TLS by default.

@@ -3,8 +3,8 @@
 use super::certificates::{self, AUTHORITY, CERTIFICATE, COMMON_NAME, KEY};
 use super::folders::update_private;
 use super::{RUN_FOLDER, SUPERUSER};
+use crate::decide::backups::{Backup, Stanza};
 use crate::decide::history::GenerationId;
-use crate::decide::schedule::Backup;
 use crate::decide::settings::{Archive, Settings};
 use crate::manager::context::Manager;
 use crate::manager::error::ManagerError;
@@ -17,16 +17,6 @@ use tokio::process::{Child, Command};
 
 pub(super) const CONFIG_VARIABLE: &str = "PGBACKREST_CONFIG";
 pub(super) const CONFIG: &str = "/run/postgresql/pgbackrest.conf";
-
-/// The backups of one generation.
-#[derive(Default)]
-pub(super) struct Stanza {
-    pub(super) name: String,
-    /// The oldest first.
-    pub(super) backups: Vec<Backup>,
-    /// The name of the newest segment of the write-ahead log.
-    pub(super) last_segment: Option<String>,
-}
 
 /// Source: pgBackRest's `info --output=json`.
 #[derive(Deserialize)]
@@ -119,6 +109,12 @@ pub(super) fn with_primary(settings: &Settings, id: GenerationId, address: &str)
     command
 }
 
+/// Deletes all that only restores to a time before the newest full backup need.
+pub(super) async fn expire_all_but_newest(id: GenerationId) -> Result<(), ManagerError> {
+    let retention = ["--repo1-retention-full-type=count", "--repo1-retention-full=1"];
+    program::output(in_stanza(id).args(retention).arg("expire")).await.map(drop)
+}
+
 pub(super) fn in_stanza(id: GenerationId) -> Command {
     let mut command = command();
     command.arg(format!("--stanza={id}"));
@@ -133,15 +129,11 @@ pub(super) async fn stanzas() -> Result<Vec<Stanza>, ManagerError> {
     {
         return Err(ManagerError::NoArchive);
     }
-    Ok(infos.into_iter().map(Stanza::of).collect())
+    Ok(infos.into_iter().map(Stanza::from).collect())
 }
 
-impl Stanza {
-    pub(super) fn find(all: &[Stanza], id: GenerationId) -> Option<&Stanza> {
-        all.iter().find(|stanza| stanza.name == id.to_string())
-    }
-
-    fn of(info: StanzaInfo) -> Stanza {
+impl From<StanzaInfo> for Stanza {
+    fn from(info: StanzaInfo) -> Stanza {
         // The times are whole seconds, and a backup can be restored only to a moment after its end.
         let backup = |backup: BackupInfo| Backup {
             is_full: backup.kind == "full",

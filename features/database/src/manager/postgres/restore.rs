@@ -1,12 +1,11 @@
-//! Restores data from the archive: for a new generation, and for a test.
+//! Restores data from the archive: for a new generation, for a dump, and for a test.
 
 use super::folders::remove_folder;
-use super::operation::{Running, flush_if_possible, replace_data};
-use super::pgbackrest::{self, Stanza};
-use super::setup;
+use super::operation::{RunningOperation, flush_if_possible, replace_data, with_workspace};
 use super::standalone::{Standalone, remove_patroni};
-use crate::decide::history::Period;
-use crate::decide::schedule::Backup;
+use super::{pgbackrest, setup};
+use crate::decide::backups::{Backup, RestorePlan, Stanza};
+use crate::decide::history::ServingPeriod;
 use crate::decide::settings::{Archive, Settings};
 use crate::manager::context::Manager;
 use crate::manager::error::ManagerError;
@@ -15,8 +14,6 @@ use regrow_client::exit::say;
 use regrow_model::Time;
 use std::path::Path;
 
-/// A damaged backup is passed over, because an earlier one and the write-ahead log give the same data.
-const BACKUPS_TRIED: usize = 3;
 /// The parameters that pgBackRest writes for the recovery.
 const RECOVERY_PARAMETERS: [&str; 3] = ["restore_command", "recovery_target_time", "recovery_target_action"];
 
@@ -26,44 +23,58 @@ pub(in crate::manager) async fn run(
     at: Option<Time>,
 ) -> Result<(), ManagerError> {
     flush_if_possible(manager, settings).await;
-    let fill = async |running: &Running<'_>| prepare(manager, settings, running, at).await;
+    let fill = async |operation: &RunningOperation<'_>| prepare(manager, settings, operation, at).await;
     replace_data(manager, settings, "a restore", fill).await
+}
+
+/// Writes a dump of the data of a moment to standard output. The data that serves stays as it is.
+pub(in crate::manager) async fn export(
+    manager: &Manager,
+    settings: &Settings,
+    at: Time,
+    arguments: &[String],
+) -> Result<(), ManagerError> {
+    flush_if_possible(manager, settings).await;
+    let dump = async |operation: &RunningOperation<'_>| {
+        let (standalone, _) = start_earlier(manager, settings, operation, Some(at)).await?;
+        let dumped = program::run(&mut standalone.server.dump(arguments)).await;
+        dumped.and(standalone.stop().await)
+    };
+    with_workspace(manager, settings, "an export of earlier data", dump).await
 }
 
 /// Returns the major version of the restored data.
 pub(super) async fn prepare(
     manager: &Manager,
     settings: &Settings,
-    running: &Running<'_>,
+    operation: &RunningOperation<'_>,
     at: Option<Time>,
 ) -> Result<u32, ManagerError> {
+    let (standalone, version) = start_earlier(manager, settings, operation, at).await?;
+    setup::logins(&standalone.server, &manager.credentials, settings).await?;
+    standalone.stop().await?;
+    Ok(version)
+}
+
+/// Starts a server in the operation's workspace from the first backup that works. Also returns its major version.
+async fn start_earlier(
+    manager: &Manager,
+    settings: &Settings,
+    operation: &RunningOperation<'_>,
+    at: Option<Time>,
+) -> Result<(Standalone, u32), ManagerError> {
     if !matches!(settings.archive, Archive::At(_)) {
         return Err(ManagerError::NoArchive);
     }
     pgbackrest::configure_member(manager, settings)?;
     let stanzas = pgbackrest::stanzas().await?;
-    let history = running.history.as_ref().ok_or(ManagerError::NoBackup)?;
-    let with_backups = |period: Period| {
-        let stanza = Stanza::find(&stanzas, period.id).filter(|stanza| !stanza.backups.is_empty())?;
-        Some((period, stanza))
-    };
-    let found = match at {
-        Some(moment) => history.at(moment).and_then(with_backups),
-        // The copy of the archive can be older than that of the history.
-        None if history.is_lost => history.periods().find_map(with_backups),
-        None => with_backups(history.current),
-    };
-    let (period, stanza) = found.ok_or(ManagerError::NoBackup)?;
-    let usable = stanza.backups.iter().rev().filter(|backup| at.is_none_or(|moment| backup.ended <= moment));
+    let history = operation.history.as_ref().ok_or(ManagerError::NoBackup)?;
+    let plan = RestorePlan::of(history, &stanzas, at).ok_or(ManagerError::NoBackup)?;
     let mut first_error = None;
-    for backup in usable.take(BACKUPS_TRIED) {
+    for backup in plan.backups {
         say(format!("Restoring the backup of {}, and replaying the write-ahead log.", backup.ended.utc()));
-        match recover(period, stanza, backup, at, &running.data()).await {
-            Ok(standalone) => {
-                setup::logins(&standalone.server, &manager.credentials, settings).await?;
-                standalone.stop().await?;
-                return Ok(period.version);
-            }
+        match recover(plan.period, plan.stanza, backup, at, &operation.data()).await {
+            Ok(standalone) => return Ok((standalone, plan.period.version)),
             Err(error) => _ = first_error.get_or_insert(error),
         }
     }
@@ -72,7 +83,7 @@ pub(super) async fn prepare(
 
 /// Starts a server on the data of a moment. `None`: of the last commit in the archive.
 pub(super) async fn recover(
-    period: Period,
+    period: ServingPeriod,
     stanza: &Stanza,
     backup: &Backup,
     at: Option<Time>,
@@ -90,20 +101,15 @@ pub(super) async fn recover(
     let standalone = Standalone::start(period.version, data).await?;
     let server = &standalone.server;
     // Without a target, PostgreSQL takes a missing segment for the end of the log.
-    if let Some(last) = stanza.last_segment.as_ref().filter(|_| at.is_none()) {
+    if at.is_none() {
         let replayed = server.query("select pg_walfile_name(pg_last_wal_replay_lsn() - 1)").await?;
-        if position(&replayed) < position(last) {
+        if stanza.goes_beyond(&replayed) {
             standalone.stop().await?;
             return Err(ManagerError::Gap);
         }
     }
     server.query(&String::from_iter(RECOVERY_PARAMETERS.map(|name| format!("alter system reset {name};\n")))).await?;
     Ok(standalone)
-}
-
-/// The name of a segment without its timeline.
-fn position(segment: &str) -> &str {
-    segment.get(8..).unwrap_or_default()
 }
 
 /// As `2027-01-04 07:00:00.250+00`.

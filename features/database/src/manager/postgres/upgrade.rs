@@ -2,10 +2,10 @@
 
 use super::client::{Leader, Server};
 use super::folders::MemberFolder;
-use super::operation::{Running, flush_if_possible, replace_data};
+use super::operation::{RunningOperation, flush_if_possible, replace_data};
 use super::standalone::{Standalone, initdb, remove_patroni};
 use super::{RUN_FOLDER, SUPERUSER};
-use crate::decide::history::Stage;
+use crate::decide::history::OperationStage;
 use crate::decide::settings::Settings;
 use crate::manager::context::Manager;
 use crate::manager::error::ManagerError;
@@ -17,46 +17,46 @@ use std::path::Path;
 const UPDATE_EXTENSIONS: &str = "select format('alter extension %I update', extname) from pg_extension \\gexec";
 
 pub(in crate::manager) async fn run(manager: &Manager, settings: &Settings, version: u32) -> Result<(), ManagerError> {
-    let fill = async |running: &Running<'_>| prepare(manager, settings, running, version).await;
+    let fill = async |operation: &RunningOperation<'_>| prepare(manager, settings, operation, version).await;
     replace_data(manager, settings, "an upgrade", fill).await
 }
 
 async fn prepare(
     manager: &Manager,
     settings: &Settings,
-    running: &Running<'_>,
+    operation: &RunningOperation<'_>,
     version: u32,
 ) -> Result<u32, ManagerError> {
     let old = own_leader(manager, settings).await?.period;
     if version <= old.version {
         return Err(ManagerError::NoUpgrade { has: old.version });
     }
-    initdb(version, &running.data()).await?;
+    initdb(version, &operation.data()).await?;
     flush_if_possible(manager, settings).await;
 
     say("Stopping the database.");
-    running.stop_members(Stage::ReplicasStopped).await?;
+    operation.stop_members(OperationStage::ReplicasStopped).await?;
     // No replica can take over from here on.
     own_leader(manager, settings).await?;
-    running.stop_members(Stage::AllStopped).await?;
-    running.restore_quorum(old.id).await?;
+    operation.stop_members(OperationStage::AllStopped).await?;
+    operation.restore_quorum(old.id).await?;
     let original = MemberFolder(&manager.data).generation(old.id);
     check_stopped(old.version, &original).await?;
 
     say("Copying the data.");
-    let copy = running.file("old");
+    let copy = operation.file("old");
     program::output(program::command("cp").args(["--archive", "--reflink=auto"]).arg(&original).arg(&copy)).await?;
     remove_patroni(&copy)?;
     say(format!("Converting it to version {version}."));
     let mut upgrade = Server::local(version, settings.ports().server)?.command("pg_upgrade");
-    upgrade.env_remove("PGHOST").current_dir(running.file(""));
+    upgrade.env_remove("PGHOST").current_dir(operation.file(""));
     upgrade.args(["--link", "--no-sync", "--socketdir", RUN_FOLDER, "--username", SUPERUSER]);
     upgrade.arg("--old-bindir").arg(runtime::programs(Engine::Postgres, old.version)?);
-    upgrade.arg("--old-datadir").arg(&copy).arg("--new-datadir").arg(running.data());
+    upgrade.arg("--old-datadir").arg(&copy).arg("--new-datadir").arg(operation.data());
     program::output(upgrade.env("PGPORT", "5432")).await?;
 
     // pg_upgrade leaves out the planner's statistics.
-    let standalone = Standalone::start(version, &running.data()).await?;
+    let standalone = Standalone::start(version, &operation.data()).await?;
     program::output_for(&mut standalone.server.of_app().psql(), &format!("{UPDATE_EXTENSIONS}\nanalyze;")).await?;
     standalone.stop().await?;
     Ok(version)

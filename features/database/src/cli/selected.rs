@@ -20,7 +20,7 @@ use std::time::{Duration, Instant};
 const PRIMARY_TIME_MAX: Duration = Duration::from_secs(60);
 const POLL_PERIOD: Duration = Duration::from_millis(250);
 
-pub(super) struct Chosen<'a> {
+pub(super) struct SelectedDatabase<'a> {
     target: &'a Target,
     client: &'a Client,
     app: &'a DeployDetails,
@@ -29,27 +29,27 @@ pub(super) struct Chosen<'a> {
 
 /// One command of the manager.
 #[derive(Default)]
-pub(super) struct Call {
+pub(super) struct ManagerCommand {
     pub(super) arguments: Vec<String>,
     pub(super) environment: BTreeMap<String, String>,
     /// It gets a terminal if there is one.
     pub(super) is_interactive: bool,
 }
 
-impl Call {
-    pub(super) fn of(arguments: &[&str]) -> Call {
-        Call { arguments: arguments.iter().map(ToString::to_string).collect(), ..Call::default() }
+impl ManagerCommand {
+    pub(super) fn of(arguments: &[&str]) -> ManagerCommand {
+        ManagerCommand { arguments: arguments.iter().map(ToString::to_string).collect(), ..ManagerCommand::default() }
     }
 }
 
-impl<'a> Chosen<'a> {
+impl<'a> SelectedDatabase<'a> {
     pub(super) fn of(
         target: &'a Target,
         client: &'a Client,
         app: &'a DeployDetails,
         name: Option<&Name>,
-    ) -> Result<Chosen<'a>, Failure> {
-        Ok(Chosen { target, client, app, status: find(app, name)?.clone() })
+    ) -> Result<SelectedDatabase<'a>, Failure> {
+        Ok(SelectedDatabase { target, client, app, status: find(app, name)?.clone() })
     }
 
     pub(super) fn require_postgres(&self) -> Result<(), Failure> {
@@ -73,20 +73,21 @@ impl<'a> Chosen<'a> {
     }
 
     /// Returns the manager's exit code. It has printed the reason of a failure.
-    pub(super) async fn exit_code_of(&self, call: Call) -> Result<u8, Failure> {
+    pub(super) async fn exit_code_of(&self, command: ManagerCommand) -> Result<u8, Failure> {
         let status = &self.status;
         let primary = status.primary.as_ref().filter(|primary| status.reachable.contains(primary));
         let unreachable = || Failure::new(Code::Unreachable, format!("no node of {} responds", status.group));
         let instance = primary.or(status.reachable.first()).ok_or_else(unreachable)?;
-        let mut command = vec![MANAGER_PROGRAM.to_owned(), MANAGER_COMMAND.to_owned()];
-        command.extend(call.arguments);
-        let request = Request { command, slot: Some(instance.slot), directory: None, environment: call.environment };
-        run_in(self.target, &status.group, request, call.is_interactive).await
+        let mut words = vec![MANAGER_PROGRAM.to_owned(), MANAGER_COMMAND.to_owned()];
+        words.extend(command.arguments);
+        let request =
+            Request { command: words, slot: Some(instance.slot), directory: None, environment: command.environment };
+        run_in(self.target, &status.group, request, command.is_interactive).await
     }
 
     /// Ends this program if the manager fails.
-    pub(super) async fn call(&self, call: Call) -> Result<(), Failure> {
-        match self.exit_code_of(call).await? {
+    pub(super) async fn run(&self, command: ManagerCommand) -> Result<(), Failure> {
+        match self.exit_code_of(command).await? {
             0 => Ok(()),
             code => std::process::exit(code.into()),
         }

@@ -1,0 +1,107 @@
+//! What the primary of a PostgreSQL concludes from its own figures.
+
+use super::report::PrimaryReport;
+use regrow_model::{InstanceId, Time};
+use serde::Deserialize;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// A segment that waits for so long shows a broken archive. The archive's own start takes much less.
+const ARCHIVE_DELAY_MAX: Duration = Duration::from_secs(120);
+const SEGMENT_BYTES: u64 = 16 << 20;
+
+/// The result of one query.
+#[derive(Default, Deserialize)]
+pub(crate) struct Figures {
+    size_bytes: Option<u64>,
+    /// By the name of each client that streams.
+    lag_bytes: Option<BTreeMap<String, u64>>,
+    unarchived_segments: u64,
+    /// The age of the oldest of them.
+    unarchived_seconds: Option<f64>,
+}
+
+/// One round of a primary.
+pub(crate) struct PrimaryRound {
+    pub(crate) figures: Figures,
+    /// Beyond so many bytes, pgBackRest drops the log that waits for it. `None`: the database has no archive.
+    pub(crate) unarchived_bytes_max: Option<u64>,
+    /// It has written no report since its promotion.
+    pub(crate) is_first: bool,
+    pub(crate) setup_error: Option<String>,
+}
+
+impl PrimaryRound {
+    /// Whether commits are to wait for a replica. A single instance that grows must not refuse them while its first replica
+    /// copies the data, and a primary that has lost its replicas must.
+    pub(crate) fn is_strict(&self, is_replicated: bool, was_strict: bool) -> bool {
+        is_replicated && (was_strict || !self.replica_lags().is_empty())
+    }
+
+    pub(crate) fn report(&self, earlier: &PrimaryReport, now: Time) -> PrimaryReport {
+        let unarchived_bytes = self.stuck_bytes();
+        // The former primary may have failed before it had archived all its segments.
+        let may_have_gap = unarchived_bytes.is_some() || self.is_first;
+        PrimaryReport {
+            version: None,
+            size_bytes: self.figures.size_bytes,
+            lag_bytes: self.replica_lags(),
+            setup_error: self.setup_error.clone(),
+            unarchived_bytes,
+            archive_gap_at: if may_have_gap { Some(now) } else { earlier.archive_gap_at },
+        }
+    }
+
+    /// Other clients, such as pg_basebackup, stream too.
+    fn replica_lags(&self) -> BTreeMap<InstanceId, u64> {
+        let clients = self.figures.lag_bytes.iter().flatten();
+        clients.filter_map(|(name, lag)| Some((name.parse().ok()?, *lag))).collect()
+    }
+
+    /// The log that waits for the archive, if it is late or half way to being dropped.
+    fn stuck_bytes(&self) -> Option<u64> {
+        let bytes_max = self.unarchived_bytes_max?;
+        let bytes = self.figures.unarchived_segments * SEGMENT_BYTES;
+        let is_late = self.figures.unarchived_seconds.is_some_and(|age| age > ARCHIVE_DELAY_MAX.as_secs_f64());
+        (is_late || bytes > bytes_max / 2).then_some(bytes)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn round(figures: Figures) -> PrimaryRound {
+        PrimaryRound { figures, unarchived_bytes_max: Some(10 * SEGMENT_BYTES), is_first: false, setup_error: None }
+    }
+
+    fn with_client(name: &str) -> PrimaryRound {
+        round(Figures { lag_bytes: Some([(name.to_owned(), 0)].into()), ..Figures::default() })
+    }
+
+    #[test]
+    fn commits_wait_from_the_first_replica_on() {
+        assert!(!with_client("pg_basebackup").is_strict(true, false));
+        assert!(with_client("db-1").is_strict(true, false));
+        assert!(round(Figures::default()).is_strict(true, true));
+        assert!(!with_client("db-1").is_strict(false, true));
+    }
+
+    #[test]
+    fn a_log_that_waits_is_reported_before_it_is_dropped() {
+        let earlier = PrimaryReport { archive_gap_at: Some(Time(1)), ..PrimaryReport::default() };
+        for (segments, seconds, is_stuck) in [(5, 60.0, false), (6, 1.0, true), (1, 121.0, true)] {
+            let figures =
+                Figures { unarchived_segments: segments, unarchived_seconds: Some(seconds), ..Figures::default() };
+            let report = round(figures).report(&earlier, Time(2));
+            assert_eq!(report.unarchived_bytes, is_stuck.then_some(segments * SEGMENT_BYTES));
+            assert_eq!(report.archive_gap_at, Some(Time(if is_stuck { 2 } else { 1 })));
+        }
+    }
+
+    #[test]
+    fn a_promotion_counts_as_a_gap_in_the_archive() {
+        let promoted = PrimaryRound { is_first: true, ..round(Figures::default()) };
+        assert_eq!(promoted.report(&PrimaryReport::default(), Time(2)).archive_gap_at, Some(Time(2)));
+    }
+}

@@ -1,0 +1,75 @@
+//! When a replica of a PostgreSQL gives up its data, and copies the primary's again.
+
+use std::time::{Duration, Instant};
+
+/// An ordinary start takes less.
+const START_TIME: Duration = Duration::from_secs(10);
+/// A replica that stands still for so long beside a primary lacks a part of the write-ahead log, or is damaged.
+const STANDSTILL_MAX: Duration = Duration::from_secs(120);
+
+/// The time in which a member is no primary, does not stream, and replays nothing.
+#[derive(Debug)]
+pub(crate) struct Standstill {
+    /// Its place in the write-ahead log. `None`: PostgreSQL does not respond.
+    position: Option<String>,
+    since: Instant,
+    /// Since when another member has been seen as the primary without a break.
+    primary_since: Option<Instant>,
+}
+
+impl Standstill {
+    /// Goes on with the earlier one, unless the member has made progress.
+    pub(crate) fn at(position: Option<String>, earlier: Option<Standstill>, now: Instant) -> Standstill {
+        match earlier {
+            Some(earlier) if position.is_none() || position == earlier.position => earlier,
+            Some(_) | None => Standstill { position, since: now, primary_since: None },
+        }
+    }
+
+    pub(crate) fn may_be_starting(&self, now: Instant) -> bool {
+        now.duration_since(self.since) < START_TIME
+    }
+
+    pub(crate) fn observe(&mut self, has_other_primary: bool, now: Instant) {
+        self.primary_since = has_other_primary.then(|| self.primary_since.unwrap_or(now));
+    }
+
+    /// Only the time beside a primary counts. Without one, this member may have the last copy of a commit.
+    pub(crate) fn needs_new_copy(&self, now: Instant) -> bool {
+        self.primary_since.is_some_and(|since| now.duration_since(since) >= STANDSTILL_MAX)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each round has its second, the replica's position, and whether there is a primary.
+    fn needs_new_copy_after(rounds: &[(u64, Option<&str>, bool)]) -> bool {
+        let start = Instant::now();
+        let mut earlier = None;
+        let mut verdict = false;
+        for (second, position, has_primary) in rounds {
+            let now = start + Duration::from_secs(*second);
+            let mut standstill = Standstill::at(position.map(str::to_owned), earlier, now);
+            standstill.observe(*has_primary, now);
+            verdict = standstill.needs_new_copy(now);
+            earlier = Some(standstill);
+        }
+        verdict
+    }
+
+    #[test]
+    fn a_replica_that_stands_still_or_crashes_beside_a_primary_starts_again() {
+        assert!(needs_new_copy_after(&[(0, Some("0/1"), true), (120, Some("0/1"), true)]));
+        assert!(needs_new_copy_after(&[(0, Some("0/1"), true), (60, None, true), (120, Some("0/1"), true)]));
+        assert!(!needs_new_copy_after(&[(0, Some("0/1"), true), (119, Some("0/1"), true)]));
+    }
+
+    #[test]
+    fn progress_or_a_time_without_a_primary_keeps_its_data() {
+        assert!(!needs_new_copy_after(&[(0, Some("0/1"), true), (600, Some("0/2"), true)]));
+        assert!(!needs_new_copy_after(&[(0, None, false), (600, None, true)]));
+        assert!(!needs_new_copy_after(&[(0, None, true), (100, None, false), (200, None, true)]));
+    }
+}
