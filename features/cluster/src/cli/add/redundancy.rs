@@ -7,7 +7,7 @@ use crate::client::remote::RemoteMachine;
 use crate::wire::HOLDERS;
 use regrow_client::context::{CLUSTER_INFO, ClusterInfo};
 use regrow_client::exit::{Failure, say};
-use regrow_control::status::{NodeStatus, Status};
+use regrow_control::status::{NodeStatus, Status, StoreMemberStatus};
 use regrow_model::Name;
 use regrow_text::counted;
 use serde_json::Value;
@@ -50,7 +50,7 @@ fn size(nodes: &[NodeStatus]) -> String {
 
 async fn ensure_through(node: &RemoteMachine) -> Result<RedundancyReport, Failure> {
     let client = node.client();
-    let mut nodes = client.get::<Status>("/api/status").await?.nodes;
+    let Status { mut nodes, store_members, .. } = client.get("/api/status").await?;
     let count = size(&nodes);
     nodes.retain(|node| !node.worker);
     let safety = if nodes.len() < MEMBERS {
@@ -59,7 +59,8 @@ async fn ensure_through(node: &RemoteMachine) -> Result<RedundancyReport, Failur
         if nodes.iter().any(|node| node.hosts_store) {
             say("Replicating the store");
         }
-        retry(WAIT_MAX, async || replicate(node).await).await?;
+        let replicated = retry(WAIT_MAX, async || replicate(node).await).await;
+        replicated.map_err(|failure| with_lost_members(failure, &store_members, &nodes))?;
         format!("The cluster has {count}, and survives the loss of any one.\n{ONE_COPY}")
     };
     if !client.get::<ClusterInfo>(CLUSTER_INFO).await?.shares_keys {
@@ -84,6 +85,17 @@ async fn ensure_through(node: &RemoteMachine) -> Result<RedundancyReport, Failur
         holders.first().map_or("a node", Name::as_str)
     );
     Ok(RedundancyReport { summary: safety, key_files: Some(key_files) })
+}
+
+/// A new node takes the place of a failed member only when that has been removed.
+fn with_lost_members(mut failure: Failure, members: &[StoreMemberStatus], nodes: &[NodeStatus]) -> Failure {
+    let is_running = |name: &Name| nodes.iter().any(|node| node.name == *name);
+    for lost in members.iter().map(|member| &member.node).filter(|node| !is_running(node)) {
+        failure.message += &format!(
+            "\n  the new nodes have joined, but {lost} is away; if it is lost, run `regrow node remove {lost}`"
+        );
+    }
+    failure
 }
 
 async fn replicate(node: &RemoteMachine) -> Result<(), Failure> {
