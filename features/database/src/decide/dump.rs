@@ -13,6 +13,10 @@ const ROLE_MARKS: [(&str, &str); 6] = [
 ];
 /// Words at the place of a role that are none.
 const NO_ROLES: [&str; 4] = ["PUBLIC", "CURRENT_USER", "CURRENT_ROLE", "SESSION_USER"];
+/// The first bytes of files that no import reads, and the programs that unpack them.
+const COMPRESSIONS: [(&[u8], &str); 4] =
+    [(b"\x28\xb5\x2f\xfd", "unzstd"), (b"\xfd7zXZ\0", "unxz"), (b"BZh", "bunzip2"), (b"PK\x03\x04", "unzip")];
+const UTF_16_MARKS: [&[u8]; 2] = [b"\xff\xfe", b"\xfe\xff"];
 const ROLES_MAX: usize = 1_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,6 +48,10 @@ pub(crate) enum DumpError {
     CutOff,
     #[error("the dump creates databases of its own: make one with `pg_dump -Fc NAME`, without --create")]
     OtherDatabases,
+    #[error("the dump is compressed: unpack it with `{0}` first")]
+    Compressed(&'static str),
+    #[error("the dump is in UTF-16: PowerShell's `>` converts and damages it, so make it with `pg_dump --file`")]
+    Utf16,
 }
 
 impl DumpFormat {
@@ -51,15 +59,21 @@ impl DumpFormat {
     pub(crate) const HEAD_BYTES: u64 = 512;
 
     /// Sources: pg_backup_archiver.c, `_discoverArchiveFormat`; RFC 1952, 2.3.1.
-    pub(crate) fn of(head: &[u8]) -> DumpFormat {
+    pub(crate) fn of(head: &[u8]) -> Result<DumpFormat, DumpError> {
         const TAR_MARK_AT: usize = 257;
         let is_tar = head.get(TAR_MARK_AT..).is_some_and(|rest| rest.starts_with(b"ustar"));
-        if head.starts_with(b"PGDMP") || is_tar {
-            DumpFormat::Archive
+        if head.is_empty() {
+            Err(DumpError::Empty)
+        } else if head.starts_with(b"PGDMP") || is_tar {
+            Ok(DumpFormat::Archive)
         } else if head.starts_with(&[0x1f, 0x8b]) {
-            DumpFormat::Gzip
+            Ok(DumpFormat::Gzip)
+        } else if let Some((_, program)) = COMPRESSIONS.iter().find(|(mark, _)| head.starts_with(mark)) {
+            Err(DumpError::Compressed(program))
+        } else if UTF_16_MARKS.iter().any(|mark| head.starts_with(mark)) {
+            Err(DumpError::Utf16)
         } else {
-            DumpFormat::Sql
+            Ok(DumpFormat::Sql)
         }
     }
 }
@@ -124,6 +138,20 @@ mod tests {
         let mut scan = DumpScan::default();
         text.lines().for_each(|line| scan.read_line(line));
         scan
+    }
+
+    #[test]
+    fn the_first_bytes_show_the_format_or_why_there_is_none() {
+        for (head, expected) in [
+            (&b"PGDMP\x01"[..], Ok(DumpFormat::Archive)),
+            (b"\x1f\x8b\x08", Ok(DumpFormat::Gzip)),
+            (b"\xef\xbb\xbf--\r\n", Ok(DumpFormat::Sql)),
+            (b"\xff\xfeP\0G\0", Err(DumpError::Utf16)),
+            (b"PK\x03\x04", Err(DumpError::Compressed("unzip"))),
+            (b"", Err(DumpError::Empty)),
+        ] {
+            assert_eq!(DumpFormat::of(head), expected, "{head:?}");
+        }
     }
 
     #[test]

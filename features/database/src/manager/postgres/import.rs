@@ -4,7 +4,7 @@ use super::client::Server;
 use super::founding::start_new;
 use super::operation::{RunningOperation, replace_data};
 use super::setup;
-use crate::decide::dump::{DumpError, DumpFormat, DumpScan};
+use crate::decide::dump::{DumpFormat, DumpScan};
 use crate::decide::settings::Settings;
 use crate::manager::context::Manager;
 use crate::manager::error::{ManagerError, cannot};
@@ -143,7 +143,7 @@ async fn load(server: &Server, dump: &Path, format: DumpFormat) -> Result<(), Ma
 fn format_of(path: &Path) -> Result<DumpFormat, ManagerError> {
     let mut head = Vec::new();
     open(path)?.take(DumpFormat::HEAD_BYTES).read_to_end(&mut head).map_err(cannot("read", path))?;
-    if head.is_empty() { Err(DumpError::Empty.into()) } else { Ok(DumpFormat::of(&head)) }
+    Ok(DumpFormat::of(&head)?)
 }
 
 fn open(path: &Path) -> Result<File, ManagerError> {
