@@ -57,6 +57,7 @@ def start(*command: str | Path) -> subprocess.Popen[bytes]:
 def copy_app() -> None:
     Path().chmod(0o755)
     shutil.copytree(ROOT / "examples/shop", "shop")
+    shutil.copytree(ROOT / "tests/apps/own_postgres", "shop", dirs_exist_ok=True)
     shell("sed -i s/shop.example.com/shop.localhost/ shop/regrow.yaml shop/shop/settings.py")
 
 

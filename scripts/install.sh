@@ -35,7 +35,7 @@ for_test() {
     command -v npm >/dev/null || packages+=(npm)
     for_docker
     extras+=(
-        "channel conda_mirror nginx"
+        "channel conda_mirror nginx valkey-server=9"
         "consul conda consul"
         "gitea conda gitea"
         "mysql conda mysql-server=9"

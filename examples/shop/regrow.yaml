@@ -1,7 +1,7 @@
+edition: 2
 app: shop
-sandbox: true
-environment:
-  DATABASE_URL: "postgres://shop:${secret.shop-db}@${service.db}/postgres"
+databases:
+  db: postgres
 release: [python, manage.py, migrate]
 groups:
   web:
@@ -10,15 +10,6 @@ groups:
     check: /up
     domain: shop.example.com
   worker: {command: [python, -m, shop.worker]}
-  db:
-    command: [sh, postgres.sh]
-    user: postgres
-    environment: {PASSWORD_FILE: {secret: shop-db, as_file: true}}
-    placement: {nodes: [n1]}
-    stop: {signal: INT}
-    check: {tcp: true}
-    data: [data/db]
-    watch: []
 jobs:
   report: {in: web, exec: {command: [python, -m, shop.report]}}
 schedules:

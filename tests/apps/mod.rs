@@ -2,7 +2,6 @@
 
 use crate::support::needs::{DOCKER, SCRIPT};
 use crate::support::script::run;
-use crate::support::{Cluster, guide};
 use regrow_testing::{installed, needs, size};
 
 #[test]
@@ -140,15 +139,7 @@ fn a_shell_runs_like_a_container() {
 }
 
 #[test]
-fn the_tutorial_under_load() {
+fn an_app_with_its_own_postgres_under_load() {
     needs!(SCRIPT, Installed("shop-wheels"), "haproxy", "openssl", "pebble", "pg_lsclusters", "wrk");
-    let (examples, folder) = (guide::examples("tutorial.md"), Cluster::empty());
-    for (number, example) in examples.iter().enumerate() {
-        folder.write(&format!("{number:02}.sh"), &example.command);
-    }
-    let (wheels, commands) = (installed("shop-wheels"), folder.path(""));
-    run("apps/tutorial.sh", 4, &[], &[("WHEELS", wheels.as_os_str()), ("COMMANDS", commands.as_os_str())]);
-    for (number, example) in examples.iter().enumerate() {
-        example.check("tutorial.md", &folder.read(&format!("{number:02}.sh.out")));
-    }
+    run("apps/own_postgres.sh", 4, &[], &[("WHEELS", installed("shop-wheels").as_os_str())]);
 }

@@ -13,7 +13,7 @@ show_cluster() {
 }
 
 start_mirror() {
-    start 1 mirror python3 "$REPOSITORY/tests/builds/mirror.py" 8000 "$CHANNEL" "$WHEELS"
+    start 1 mirror python3 "$REPOSITORY/tests/builds/mirror.py" 8000 "$CHANNEL" "${WHEELS-}"
     soon curl -fs $MIRROR/conda/noarch/repodata.json
 }
 

@@ -1,4 +1,4 @@
-//! Every complete spec of the guides starts, and the tutorial's commands print what it shows.
+//! Every complete spec of the guides starts.
 
 use regrow_testing::needs;
 use std::process::Command;
