@@ -3,17 +3,19 @@
 use super::history::{GenerationId, History, ServingPeriod};
 use regrow_model::Time;
 
-/// A damaged backup is passed over, because an earlier one and the write-ahead log give the same data.
+/// A backup that fails is passed over, because an earlier one and the write-ahead log give the same data.
 const BACKUPS_TRIED: usize = 3;
 
 /// A backup in the archive.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Backup {
     /// pgBackRest's name for it.
     pub(crate) label: String,
     pub(crate) is_full: bool,
     pub(crate) began: Time,
     pub(crate) ended: Time,
+    /// The primary had pages with wrong checksums, and so has this backup.
+    pub(crate) has_damaged_pages: bool,
 }
 
 /// The backups of one generation.
@@ -51,7 +53,10 @@ impl<'a> RestorePlan<'a> {
         let plan_in = |period: ServingPeriod| {
             let stanza = Stanza::find(stanzas, period.id)?;
             let is_early_enough = |backup: &&Backup| at.is_none_or(|moment| backup.ended <= moment);
-            let backups = Vec::from_iter(stanza.backups.iter().rev().filter(is_early_enough).take(BACKUPS_TRIED));
+            let newest_first = stanza.backups.iter().rev().filter(is_early_enough);
+            let (damaged, sound): (Vec<_>, Vec<_>) = newest_first.partition(|backup| backup.has_damaged_pages);
+            let last_resort = damaged.first().copied();
+            let backups = Vec::from_iter(sound.into_iter().take(BACKUPS_TRIED).chain(last_resort));
             (!backups.is_empty()).then_some(RestorePlan { period, stanza, backups })
         };
         match at {
@@ -80,7 +85,7 @@ mod tests {
     }
 
     fn stanza(id: u32, ends: &[u64]) -> Stanza {
-        let backup = |end: &u64| Backup { label: String::new(), is_full: true, began: Time(0), ended: Time(*end) };
+        let backup = |end: &u64| Backup { ended: Time(*end), ..Backup::default() };
         Stanza { name: GenerationId(id).to_string(), backups: ends.iter().map(backup).collect(), last_segment: None }
     }
 
@@ -96,6 +101,13 @@ mod tests {
         assert_eq!(tried(&history(), &stanzas, Some(99)), Some(vec![50, 40, 30]));
         assert_eq!(tried(&history(), &stanzas, Some(105)), None);
         assert_eq!(tried(&history(), &stanzas, None), Some(vec![110]));
+    }
+
+    #[test]
+    fn a_backup_with_damaged_pages_comes_last() {
+        let mut stanzas = [stanza(2, &[110, 120, 130])];
+        stanzas[0].backups[1..].iter_mut().for_each(|backup| backup.has_damaged_pages = true);
+        assert_eq!(tried(&history(), &stanzas, None), Some(vec![110, 130]));
     }
 
     #[test]

@@ -6,6 +6,7 @@ pub(crate) mod history;
 pub(crate) mod keys;
 pub(crate) mod primary;
 pub(crate) mod report;
+pub(crate) mod restart;
 pub(crate) mod room;
 pub(crate) mod schedule;
 pub(crate) mod settings;

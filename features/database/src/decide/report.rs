@@ -40,6 +40,8 @@ pub(crate) struct ArchiveReport {
     pub(crate) verified: Option<Time>,
     pub(crate) backup_error: Option<String>,
     pub(crate) verification_error: Option<String>,
+    /// The newest backup has found pages with wrong checksums.
+    pub(crate) has_damaged_pages: bool,
 }
 
 /// All that the managers of one database have written. A missing key is the default.
@@ -88,12 +90,16 @@ impl Reports {
             self.is_backup_late(settings, now).then(|| format!("its backup is late; see `regrow logs {name}-archive`"));
         let verification =
             self.archive.verification_error.as_ref().map(|why| format!("a test restore has failed: {why}"));
+        let damage = self.archive.has_damaged_pages.then(|| {
+            "its last backup found damaged pages; while nothing writes, `regrow db restore --latest` repairs them"
+                .to_owned()
+        });
         [
             (DatabaseProblem::Founding, founding),
             (DatabaseProblem::Setup, setup),
             (DatabaseProblem::Archiving, archiving),
             (DatabaseProblem::Backup, failed.or(late)),
-            (DatabaseProblem::Verification, verification),
+            (DatabaseProblem::Verification, damage.or(verification)),
         ]
     }
 

@@ -68,7 +68,7 @@ impl ArchiveState<'_> {
         let is_nearly_full = self.disk.free < self.disk.total / 10;
         let has_older = self.backups.first() != Some(newest_full);
         let is_proved = self.tested.is_some() && self.verified.is_some_and(|verified| verified >= newest_full.ended);
-        is_nearly_full && has_older && is_proved
+        is_nearly_full && has_older && is_proved && !newest_full.has_damaged_pages
     }
 }
 
@@ -82,7 +82,7 @@ mod tests {
     }
 
     fn backup(at: u64, is_full: bool) -> Backup {
-        Backup { label: String::new(), is_full, began: hour(at), ended: hour(at) }
+        Backup { is_full, began: hour(at), ended: hour(at), ..Backup::default() }
     }
 
     #[test]

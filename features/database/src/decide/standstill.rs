@@ -1,4 +1,4 @@
-//! When a replica of a PostgreSQL gives up its data, and copies the primary's again.
+//! When a member of a PostgreSQL that makes no progress gives up: a replica its data, and a primary its role.
 
 use std::time::{Duration, Instant};
 
@@ -6,8 +6,10 @@ use std::time::{Duration, Instant};
 const START_TIME: Duration = Duration::from_secs(10);
 /// A replica that stands still for so long beside a primary lacks a part of the write-ahead log, or is damaged.
 const STANDSTILL_MAX: Duration = Duration::from_secs(120);
+/// A busy server can refuse connections for a moment.
+const SILENCE_MAX: Duration = Duration::from_secs(45);
 
-/// The time in which a member is no primary, does not stream, and replays nothing.
+/// The time in which a member neither responds as the primary, nor streams, nor replays anything.
 #[derive(Debug)]
 pub(crate) struct Standstill {
     /// Its place in the write-ahead log. `None`: PostgreSQL does not respond.
@@ -28,6 +30,11 @@ impl Standstill {
 
     pub(crate) fn may_be_starting(&self, now: Instant) -> bool {
         now.duration_since(self.since) < START_TIME
+    }
+
+    /// Whether PostgreSQL has accepted no connection for too long.
+    pub(crate) fn is_silent(&self, now: Instant) -> bool {
+        self.position.is_none() && now.duration_since(self.since) >= SILENCE_MAX
     }
 
     pub(crate) fn observe(&mut self, has_other_primary: bool, now: Instant) {
@@ -64,6 +71,15 @@ mod tests {
         assert!(needs_new_copy_after(&[(0, Some("0/1"), true), (120, Some("0/1"), true)]));
         assert!(needs_new_copy_after(&[(0, Some("0/1"), true), (60, None, true), (120, Some("0/1"), true)]));
         assert!(!needs_new_copy_after(&[(0, Some("0/1"), true), (119, Some("0/1"), true)]));
+    }
+
+    #[test]
+    fn only_a_member_that_never_responds_is_silent() {
+        let start = Instant::now();
+        let is_silent = |position: Option<&str>, seconds| {
+            Standstill::at(position.map(str::to_owned), None, start).is_silent(start + Duration::from_secs(seconds))
+        };
+        assert_eq!([is_silent(None, 44), is_silent(None, 45), is_silent(Some("0/1"), 45)], [false, true, false]);
     }
 
     #[test]

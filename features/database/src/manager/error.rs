@@ -82,8 +82,6 @@ pub(crate) enum ManagerError {
     Valkey(#[from] regrow_redis_client::connection::Error),
     #[error("{0}")]
     Migration(String),
-    #[error("it is empty and still counts as the primary, so it waits for a replica to take over")]
-    EmptyPrimary,
     #[error("{0}\n  the database keeps its data")]
     Unchanged(Box<ManagerError>),
 }

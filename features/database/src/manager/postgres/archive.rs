@@ -140,6 +140,7 @@ impl Archiver<'_> {
             verified: self.tests.succeeded,
             backup_error: self.backup_error.clone().filter(|_| self.failures > FAILURES_TOLERATED),
             verification_error: self.tests.error.clone(),
+            has_damaged_pages: newest.is_some_and(|backup| backup.has_damaged_pages),
         }
     }
 
@@ -147,7 +148,7 @@ impl Archiver<'_> {
     async fn back_up(&mut self, settings: &Settings, kind: &str) -> Duration {
         // A database without a primary has an incident of its own.
         let Ok(leader) = Leader::find(self.manager, settings).await else { return RETRY_PAUSE };
-        if !leader.server.query("select pg_is_in_recovery()").await.is_ok_and(|row| row == "f") {
+        if !leader.is_promoted().await {
             return RETRY_PAUSE;
         }
         let command = || pgbackrest::with_primary(settings, leader.period.id, &leader.server.host);

@@ -113,6 +113,11 @@ impl Leader {
         Ok(Leader { instance, server, period })
     }
 
+    /// It gets the key before its server takes writes.
+    pub(super) async fn is_promoted(&self) -> bool {
+        self.server.query("select pg_is_in_recovery()").await.is_ok_and(|row| row == "f")
+    }
+
     /// Waits until the archive has all commits up to now. A restore can only stop at a time before some commit, so this adds one.
     pub(super) async fn flush(&self) -> Result<(), ManagerError> {
         self.server.query("select pg_current_xact_id()").await?;

@@ -1,8 +1,9 @@
-//! The regular work of a member beside Patroni. The primary keeps the logins and reports the figures. A replica that cannot
-//! catch up any more copies the data again.
+//! The regular work of a member beside Patroni. The primary keeps the logins and reports the figures, and hands over
+//! if it is full or hangs. A replica that cannot catch up any more copies the data again.
 
 use super::client::{Leader, Server};
-use super::{patroni, room, setup};
+use super::folders::MemberFolder;
+use super::{patroni, pgbackrest, room, setup, switchover};
 use crate::decide::history::{GenerationId, ServingPeriod};
 use crate::decide::primary::PrimaryRound;
 use crate::decide::report::PrimaryReport;
@@ -15,6 +16,7 @@ use regrow_model::database::APP_ROLE;
 use regrow_node::clock::now;
 use serde::Deserialize;
 use serde_json::json;
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::time::{Duration, Instant};
 
@@ -24,11 +26,19 @@ const START_PERIOD: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
 struct Duties {
-    /// The generation and the settings for which the logins were last set.
-    set_up_for: Option<(GenerationId, Settings)>,
+    last_setup: Option<Setup>,
     /// It has written a report since it became the primary.
     has_reported: bool,
     standstill: Option<Standstill>,
+}
+
+/// The primary sets its logins and extensions again when any of this changes.
+#[derive(PartialEq)]
+struct Setup {
+    generation: GenerationId,
+    logins: BTreeSet<u32>,
+    extensions: BTreeSet<String>,
+    passwords_digest: String,
 }
 
 #[derive(Deserialize)]
@@ -85,7 +95,10 @@ impl Duties {
             }
             Ok(Recovery { is_streaming: true, .. }) => {
                 *self = Duties::default();
-                Ok(())
+                if settings.archive == Archive::None {
+                    return Ok(());
+                }
+                pgbackrest::push_leftovers(period.id, &MemberFolder(&manager.data).generation(period.id)).await
             }
             Ok(Recovery { position, .. }) => self.watch_standstill(manager, settings, position).await,
             Err(_) => self.watch_standstill(manager, settings, None).await,
@@ -127,13 +140,17 @@ impl Duties {
         id: GenerationId,
         server: &Server,
     ) -> Result<(), ManagerError> {
-        let is_done = |(known_id, known): &(GenerationId, Settings)| {
-            *known_id == id && known.logins == settings.logins && known.extensions == settings.extensions
+        let mut current = Setup {
+            generation: id,
+            logins: settings.logins.clone(),
+            extensions: settings.extensions.clone(),
+            passwords_digest: setup::passwords_digest(server).await?,
         };
-        if !self.set_up_for.as_ref().is_some_and(is_done) {
+        if self.last_setup.as_ref() != Some(&current) {
             setup::logins(server, &manager.credentials, settings).await?;
             setup::extensions(server, settings).await?;
-            self.set_up_for = Some((id, settings.clone()));
+            current.passwords_digest = setup::passwords_digest(server).await?;
+            self.last_setup = Some(current);
         }
         Ok(())
     }
@@ -144,7 +161,7 @@ impl Duties {
         settings: &Settings,
         position: Option<String>,
     ) -> Result<(), ManagerError> {
-        self.set_up_for = None;
+        self.last_setup = None;
         self.has_reported = false;
         let now = Instant::now();
         let earlier = self.standstill.take();
@@ -152,7 +169,16 @@ impl Duties {
         if standstill.may_be_starting(now) {
             return Ok(());
         }
-        standstill.observe(has_other_primary(manager, settings).await, now);
+        let leader = Leader::find(manager, settings).await.ok();
+        let is_leader = leader.as_ref().is_some_and(|leader| leader.instance == manager.instance);
+        let has_other_primary = match leader {
+            Some(leader) if !is_leader => leader.is_promoted().await,
+            Some(_) | None => false,
+        };
+        standstill.observe(has_other_primary, now);
+        if is_leader && standstill.is_silent(now) {
+            return hand_over_silent(manager, settings).await;
+        }
         if !standstill.needs_new_copy(now) {
             return Ok(());
         }
@@ -166,10 +192,13 @@ impl Duties {
     }
 }
 
-async fn has_other_primary(manager: &Manager, settings: &Settings) -> bool {
-    let Ok(leader) = Leader::find(manager, settings).await else { return false };
-    let recovery = leader.server.query_json::<Recovery>(RECOVERY);
-    leader.instance != manager.instance && recovery.await.is_ok_and(|recovery| !recovery.is_replica)
+/// Patroni checks its server over a connection that it keeps, so it does not notice when no new one is accepted.
+async fn hand_over_silent(manager: &Manager, settings: &Settings) -> Result<(), ManagerError> {
+    if !settings.is_replicated() {
+        return Err(ManagerError::Timeout("PostgreSQL"));
+    }
+    say("regrow: this primary accepts no connections, so a replica takes over");
+    switchover::run(manager, settings, &manager.instance, None).await
 }
 
 fn figures_query() -> String {

@@ -32,7 +32,7 @@ pub(super) async fn start_new(
     let version = operation.history.as_ref().map_or(settings.first_version, |history| history.current.version);
     initdb(version, &operation.data()).await?;
     let standalone = Standalone::start(version, &operation.data()).await?;
-    setup::first(&standalone.server, &manager.credentials).await?;
+    setup::first(&standalone.server).await?;
     setup::logins(&standalone.server, &manager.credentials, settings).await?;
     Ok((standalone, version))
 }

@@ -4,7 +4,7 @@ use super::client::Server;
 use super::founding::start_new;
 use super::operation::{RunningOperation, replace_data};
 use super::setup;
-use crate::decide::dump::{DumpFormat, DumpScan};
+use crate::decide::dump::{DumpFormat, DumpScan, LineUse};
 use crate::decide::settings::Settings;
 use crate::manager::context::Manager;
 use crate::manager::error::{ManagerError, cannot};
@@ -13,6 +13,7 @@ use regrow_client::exit::say;
 use regrow_model::database::APP_ROLE;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
+use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
@@ -33,22 +34,26 @@ async fn prepare(
     let server = standalone.server.of_app();
     let (dump, format) = receive(&server, operation).await?;
     let scan = scan(&server, operation, &dump, format).await?;
+    let available = server.query("select name from pg_available_extensions").await?;
+    scan.check_extensions(&available.lines().collect())?;
 
     say("Loading the dump.");
+    // Some objects need a superuser as their owner, and most extensions need one to create them.
     let create = |role: &String| {
-        format!("do $role$ begin create role {role}; exception when duplicate_object then end $role$;\n")
+        format!("do $role$ begin create role {role} superuser; exception when duplicate_object then end $role$;\n")
     };
     server.query(&String::from_iter(scan.roles.iter().map(create))).await?;
-    // Most extensions need a superuser, and their objects would otherwise not be the app's.
     server.query(&format!("alter role {APP_ROLE} superuser")).await?;
     load(&server, &dump, format).await?;
-    let reassign = format!(
+    drop_event_triggers(&server).await?;
+    let hand_over = format!(
         "select format('reassign owned by %I to {APP_ROLE}', rolname) from pg_roles
              where not rolcanlogin and rolname !~ '^pg_' and rolname <> '{APP_ROLE}' \\gexec
-         alter role {APP_ROLE} nosuperuser;
+         select format('alter role %I nosuperuser', rolname) from pg_roles
+             where rolsuper and rolname <> current_user \\gexec
          analyze;"
     );
-    program::output_for(&mut server.psql(), &reassign).await?;
+    program::output_for(&mut server.psql(), &hand_over).await?;
     setup::extensions(&server, settings).await?;
     standalone.stop().await?;
     Ok(version)
@@ -101,22 +106,26 @@ async fn scan(
         let mut schema = server.command("pg_restore");
         program::output(schema.args(["--schema-only", "--no-owner", "--no-acl", "--file"]).arg(&sql).arg(dump)).await?;
     }
-    let file = open(&sql)?;
-    let scanned = tokio::task::spawn_blocking(move || scan_file(file)).await;
+    let file = File::options().read(true).write(true).open(&sql).map_err(cannot("open", &sql))?;
+    let scanned = tokio::task::spawn_blocking(move || scan_file(&file)).await;
     let scan = scanned.unwrap_or_else(|error| Err(error.into())).map_err(cannot("read", "the dump"))?;
     scan.check()?;
     Ok(scan)
 }
 
-fn scan_file(file: File) -> io::Result<DumpScan> {
+/// Overwrites the lines to skip with spaces, so that an error still has the line number of the user's file.
+fn scan_file(file: &File) -> io::Result<DumpScan> {
     let mut scan = DumpScan::default();
     let mut reader = BufReader::new(file);
     let mut line = Vec::new();
+    let mut offset = 0;
     while reader.by_ref().take(LINE_BYTES_MAX).read_until(b'\n', &mut line)? > 0 {
-        if !line.ends_with(b"\n") {
-            reader.skip_until(b'\n')?;
+        let unread_bytes = if line.ends_with(b"\n") { 0 } else { reader.skip_until(b'\n')? };
+        let line_use = scan.read_line(String::from_utf8_lossy(&line).trim_start_matches('\u{feff}'));
+        if line_use == LineUse::Skip && unread_bytes == 0 {
+            file.write_all_at(&vec![b' '; line.trim_ascii_end().len()], offset)?;
         }
-        scan.read_line(String::from_utf8_lossy(&line).trim_start_matches('\u{feff}'));
+        offset += (line.len() + unread_bytes) as u64;
         line.clear();
     }
     Ok(scan)
@@ -138,6 +147,18 @@ async fn load(server: &Server, dump: &Path, format: DumpFormat) -> Result<(), Ma
         }
     };
     program::run(command.stdin(Stdio::null()).stdout(Stdio::null())).await
+}
+
+/// They would run functions that the app can change, also when the superuser creates an extension. Heroku's dumps have some.
+async fn drop_event_triggers(server: &Server) -> Result<(), ManagerError> {
+    const OWN_TRIGGERS: &str = "pg_event_trigger where oid not in
+        (select objid from pg_depend where classid = 'pg_event_trigger'::regclass and deptype = 'e')";
+    let names = server.query(&format!("select string_agg(evtname, ', ') from {OWN_TRIGGERS}")).await?;
+    if !names.is_empty() {
+        say(format!("warning: only a superuser may have event triggers, so these are left out: {names}"));
+        server.query(&format!("select format('drop event trigger %I', evtname) from {OWN_TRIGGERS} \\gexec")).await?;
+    }
+    Ok(())
 }
 
 fn format_of(path: &Path) -> Result<DumpFormat, ManagerError> {

@@ -105,7 +105,7 @@ pub(in crate::manager) async fn wait_until_serving(manager: &Manager, settings: 
     let mut has_said_why = false;
     while last_seen.elapsed() < START_TIME_MAX {
         if let Ok(leader) = Leader::find(manager, settings).await
-            && leader.server.query("select pg_is_in_recovery()").await.is_ok_and(|row| row == "f")
+            && leader.is_promoted().await
         {
             let replicas = leader.server.query(SYNCHRONOUS_REPLICAS).await;
             if !settings.is_replicated() || replicas.is_ok_and(|count| count != "0") {

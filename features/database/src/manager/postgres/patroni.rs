@@ -72,7 +72,14 @@ pub(super) async fn configure(
                 "host all all all scram-sha-256",
                 format!("host replication {REPLICATION_USER} all scram-sha-256"),
             ],
-            "basebackup": {"checkpoint": "fast"},
+            "basebackup": [
+                {"checkpoint": "fast"},
+                // With a slot, pg_basebackup would confirm commits like a replica, although a failed copy is deleted.
+                // Patroni's own slot for the member keeps the log.
+                "no-slot",
+                // One damaged page must not leave the primary without replicas. The archive reports it.
+                "no-verify-checksums",
+            ],
             // A former primary's own commits were never acknowledged.
             "remove_data_directory_on_rewind_failure": true,
             "parameters": parameters(manager, settings, period)?,

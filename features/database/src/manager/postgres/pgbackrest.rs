@@ -7,12 +7,13 @@ use crate::decide::backups::{Backup, Stanza};
 use crate::decide::history::GenerationId;
 use crate::decide::settings::{Archive, Settings};
 use crate::manager::context::Manager;
-use crate::manager::error::ManagerError;
+use crate::manager::error::{ManagerError, cannot};
 use crate::manager::program;
 use crate::manager::runtime::PGBACKREST;
 use regrow_model::Time;
 use serde::Deserialize;
-use std::path::PathBuf;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
 use tokio::process::{Child, Command};
 
 pub(super) const CONFIG_VARIABLE: &str = "PGBACKREST_CONFIG";
@@ -35,6 +36,9 @@ struct BackupInfo {
     #[serde(rename = "type")]
     kind: String,
     timestamp: BackupSeconds,
+    /// It has found pages with wrong checksums.
+    #[serde(default)]
+    error: bool,
 }
 
 #[derive(Deserialize)]
@@ -94,6 +98,23 @@ pub(super) fn archive_command(settings: &Settings, id: GenerationId) -> String {
     format!("{PGBACKREST} --config={CONFIG} --stanza={id} --pg1-path={data} --io-timeout=10 archive-push %p")
 }
 
+/// Sends the segments that a former primary has left. PostgreSQL archives nothing while it is a replica, and its successor takes
+/// them for archived.
+pub(super) async fn push_leftovers(id: GenerationId, data: &Path) -> Result<(), ManagerError> {
+    let log = data.join("pg_wal");
+    let statuses = log.join("archive_status");
+    let entries = std::fs::read_dir(&statuses).map_err(cannot("read", &statuses))?;
+    let names = BTreeSet::from_iter(entries.flatten().filter_map(|entry| entry.file_name().into_string().ok()));
+    for segment in names.iter().filter_map(|name| name.strip_suffix(".ready")) {
+        let mut push = in_stanza(id);
+        push.arg(format!("--pg1-path={}", data.display())).arg("--io-timeout=10");
+        program::output(push.arg("archive-push").arg(log.join(segment))).await?;
+        let [ready, done] = ["ready", "done"].map(|status| statuses.join(format!("{segment}.{status}")));
+        std::fs::rename(&ready, done).map_err(cannot("rename", &ready))?;
+    }
+    Ok(())
+}
+
 /// A command of the archive that reads from the primary at `address`.
 pub(super) fn with_primary(settings: &Settings, id: GenerationId, address: &str) -> Command {
     let ports = settings.ports();
@@ -139,6 +160,7 @@ impl From<StanzaInfo> for Stanza {
             is_full: backup.kind == "full",
             began: Time(backup.timestamp.start * 1_000),
             ended: Time((backup.timestamp.stop + 1) * 1_000),
+            has_damaged_pages: backup.error,
             label: backup.label,
         };
         Stanza {

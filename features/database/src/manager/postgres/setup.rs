@@ -10,19 +10,16 @@ use regrow_model::spec::Engine;
 use regrow_text::Secret;
 
 /// Gives a new server its own roles, and the app's empty database.
-pub(super) async fn first(server: &Server, credentials: &Credentials) -> Result<(), ManagerError> {
-    let superuser = verifier(&credentials.superuser());
-    let replication = verifier(&credentials.replication());
+pub(super) async fn first(server: &Server) -> Result<(), ManagerError> {
     let sql = format!(
-        "alter role {SUPERUSER} password '{superuser}';
-         create role {REPLICATION_USER} login replication password '{replication}';
+        "create role {REPLICATION_USER} login replication;
          create role {APP_ROLE};
          create database {APP_ROLE} owner {APP_ROLE};"
     );
     server.query(&sql).await.map(drop)
 }
 
-/// Lets exactly the logins of the settings in. Each acts as the app's role, so a rotation changes no owner.
+/// Lets the members in, and exactly the logins of the settings. Each login acts as the app's role, so a rotation changes no owner.
 pub(super) async fn logins(
     server: &Server,
     credentials: &Credentials,
@@ -30,7 +27,12 @@ pub(super) async fn logins(
 ) -> Result<(), ManagerError> {
     let listed = format!("select rolname from pg_roles where rolname ~ '^{APP_ROLE}_[0-9]+$' and rolcanlogin");
     let existing = server.query(&listed).await?;
-    let mut sql = String::new();
+    let superuser = verifier(&credentials.superuser());
+    let replication = verifier(&credentials.replication());
+    let mut sql = format!(
+        "alter role {SUPERUSER} password '{superuser}';
+         alter role {REPLICATION_USER} password '{replication}';\n"
+    );
     for login in &settings.logins {
         let role = login_role(*login);
         let password = verifier(&credentials.login(*login));
@@ -47,6 +49,11 @@ pub(super) async fn logins(
         );
     }
     server.query(&sql).await.map(drop)
+}
+
+/// It changes when somebody changes a password.
+pub(super) async fn passwords_digest(server: &Server) -> Result<String, ManagerError> {
+    server.query("select md5(string_agg(rolpassword, '' order by oid)) from pg_authid").await
 }
 
 pub(super) async fn extensions(server: &Server, settings: &Settings) -> Result<(), ManagerError> {

@@ -8,6 +8,7 @@ use regrow_model::InstanceId;
 use regrow_sys::file;
 use serde_json::json;
 use sha2::{Digest, Sha256};
+use std::path::PathBuf;
 
 pub(super) const SERVER_FILE: &str = "/run/valkey/valkey.conf";
 pub(super) const SENTINEL_FILE: &str = "/run/valkey/sentinel.conf";
@@ -37,8 +38,13 @@ pub(super) fn app_passwords(manager: &Manager, settings: &Settings) -> Vec<Strin
     std::iter::once("resetpass".to_owned()).chain(passwords).collect()
 }
 
+/// The folder with the server's data.
+pub(super) fn files(manager: &Manager) -> PathBuf {
+    manager.data.join("appendonlydir")
+}
+
 pub(super) fn is_empty(manager: &Manager) -> bool {
-    !manager.data.join("appendonlydir").exists()
+    !files(manager).exists()
 }
 
 fn server(manager: &Manager, settings: &Settings, primary: &str) -> Result<Vec<String>, ManagerError> {

@@ -1,7 +1,7 @@
 //! One instance of a Valkey: its server, its Sentinel, and the listener for its checks.
 
 use super::config::{self, SENTINEL_FILE, SERVER_FILE};
-use super::{MONITORED_NAME, member_at, primary_known_at, sentinel_dialer, server_at};
+use super::{MONITORED_NAME, member_at, primary_known_at, sentinel_dialer, server_at, start};
 use crate::decide::report::PrimaryReport;
 use crate::decide::settings::Settings;
 use crate::manager::context::{Manager, ProblemLog, stop_signal};
@@ -35,8 +35,8 @@ enum Role {
 }
 
 pub(in crate::manager) async fn run(manager: &Manager, settings: &Settings) -> Result<(), ManagerError> {
+    let primary = start::first_primary(manager, settings).await?;
     let stop = stop_signal()?;
-    let primary = first_primary(manager, settings).await?;
     config::write(manager, settings, &primary)?;
     let checks = TcpListener::bind((manager.address.as_str(), settings.ports().backup)).await;
     let checks = checks.map_err(cannot("listen on", &manager.address))?;
@@ -44,6 +44,8 @@ pub(in crate::manager) async fn run(manager: &Manager, settings: &Settings) -> R
     let mut server = program::start(program::command(&valkey).arg(SERVER_FILE))?;
     let mut sentinel = program::start(program::command(&valkey).args([SENTINEL_FILE, "--sentinel"]))?;
     let role = watch::Sender::new(Role::NotReady);
+    // It sees whether the role has ever changed.
+    let since_start = role.subscribe();
     let result = tokio::select! {
         biased;
         () = stop => Ok(()),
@@ -53,40 +55,14 @@ pub(in crate::manager) async fn run(manager: &Manager, settings: &Settings) -> R
         never = follow_role(manager, settings, &role) => match never {},
         never = do_duties(manager, role.subscribe()) => match never {},
     };
+    let has_given_up = matches!(server.try_wait(), Ok(Some(status)) if status.code() == Some(1));
+    let was_ready = since_start.has_changed().unwrap_or(true);
     program::stop(&mut sentinel, Signal::TERM).await;
     program::stop(&mut server, Signal::TERM).await;
+    if has_given_up && !was_ready {
+        start::set_aside_files(manager, settings, &primary).await?;
+    }
     result
-}
-
-/// The address that this member starts to follow: by the other Sentinels, or else by the last primary's own record.
-async fn first_primary(manager: &Manager, settings: &Settings) -> Result<String, ManagerError> {
-    let mut found = None;
-    for (_, address) in settings.members.iter().filter(|(member, _)| **member != manager.instance) {
-        found = found.or(primary_known_at(manager, settings, address).await.ok());
-    }
-    let recorded = manager.store.snapshot().await?.control.primary;
-    let first = InstanceId { group: manager.instance.group.clone(), slot: 0 };
-    let by_record = recorded.iter().chain([&first]).find_map(|member| settings.members.get(member));
-    let primary = found.or(by_record.cloned()).ok_or(ManagerError::NoPrimary)?;
-    // Its replicas would copy its empty data.
-    if primary == manager.address
-        && config::is_empty(manager)
-        && recorded.is_some()
-        && settings.is_replicated()
-        && is_any_other_up(manager, settings).await
-    {
-        return Err(ManagerError::EmptyPrimary);
-    }
-    Ok(primary)
-}
-
-async fn is_any_other_up(manager: &Manager, settings: &Settings) -> bool {
-    for (_, address) in settings.members.iter().filter(|(member, _)| **member != manager.instance) {
-        if server_at(manager, settings, address).await.is_ok() {
-            return true;
-        }
-    }
-    false
 }
 
 async fn serve_checks(listener: TcpListener, role: watch::Receiver<Role>) -> Result<(), ManagerError> {

@@ -3,6 +3,7 @@
 pub(super) mod client;
 mod config;
 pub(super) mod member;
+mod start;
 
 use super::context::Manager;
 use super::error::ManagerError;
