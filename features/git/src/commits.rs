@@ -27,7 +27,7 @@ impl CommitReader for Repositories {
             CommitFile::File { content, .. } => Some(content),
             CommitFile::Link(_) => None,
         });
-        if builder::uses_own_tree(&build, deploy)? {
+        if builder::uses_own_tree(&self.apps, deploy.name, &build).await? {
             self.apps.files(deploy.name).put(&build.tree, contents.collect()).await?;
         }
         Ok(build)

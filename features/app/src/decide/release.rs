@@ -8,7 +8,7 @@ use regrow_model::app::{Release, ReleaseObject, UsedFiles, Variables};
 use regrow_model::{Definition, Digest, Kind, Ref, desired};
 
 impl Build {
-    /// The release that follows the app's current one.
+    /// The release that follows the app's current one. It needs the whole view.
     pub fn release(&self, deploy: Deploy<'_>) -> Result<Release, ReleaseError> {
         let groups = &self.resolved.spec.groups;
         let is_command =

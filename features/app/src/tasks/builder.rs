@@ -201,7 +201,8 @@ async fn publish_files(
     let mut build = reader.publish(deploy, commit, inputs).await?;
     build.lost_trees = lost_trees(context, deploy).await;
     // The password for a registry may be among the files.
-    if build.resolved.spec.groups.values().any(|group| group.registry.is_some()) && uses_own_tree(&build, deploy)? {
+    let has_registry = build.resolved.spec.groups.values().any(|group| group.registry.is_some());
+    if has_registry && uses_own_tree(context, deploy.name, &build).await? {
         checkout::install(context, deploy, build.tree_id()).await?;
     }
     let name = deploy.name.clone();
@@ -216,8 +217,7 @@ async fn publish_files(
     }
     context.agent.docker().pin_newest(&mut build.resolved, &build.pulled_groups).await.map_err(no_image)?;
     context.agent.docker().pin(&mut build.resolved).await.map_err(no_image)?;
-    let release = context.agent.report(move |snapshot| build.release(Deploy::of(&snapshot.view, &name)?));
-    Ok(release.await??)
+    release_of(context, name, build).await
 }
 
 /// The shipped trees of the current release that this node neither has nor gets from another one.
@@ -244,6 +244,13 @@ pub async fn keep(context: &Context, deploy: Deploy<'_>, build: Build) -> Result
 }
 
 /// Whether any object of the next release would run in the tree of this build.
-pub fn uses_own_tree(build: &Build, deploy: Deploy<'_>) -> Result<bool, ReleaseError> {
-    Ok(build.release(deploy)?.trees().any(|tree| tree == build.tree_id()))
+pub async fn uses_own_tree(context: &Context, app: &Name, build: &Build) -> Result<bool, BuildError> {
+    let release = release_of(context, app.clone(), build.clone()).await?;
+    Ok(release.trees().any(|tree| tree == build.tree_id()))
+}
+
+/// With the whole view, because the snapshot of a task has neither nodes nor databases.
+async fn release_of(context: &Context, app: Name, build: Build) -> Result<Release, BuildError> {
+    let release = context.agent.report(move |snapshot| build.release(Deploy::of(&snapshot.view, &app)?));
+    Ok(release.await??)
 }
