@@ -32,10 +32,14 @@ alter table customers owner to "Shop Owner";
 grant select on customers to reporter;
 create policy reports on sales.orders to reporter using (true);
 insert into customers (name) values ('Edda'), ('Finn');
+create role provider superuser;
+create function refuse() returns event_trigger language plpgsql as 'begin raise ''not here''; end';
+create event trigger guard on ddl_command_start when tag in ('CREATE VIEW') execute function refuse();
+alter event trigger guard owner to provider;
 END
 foreign pg_dump --format custom >foreign.dump
 foreign psql -qc "insert into customers (name) values ('Gus')"
-foreign pg_dump | gzip >foreign.sql.gz
+foreign pg_dump --clean | gzip >foreign.sql.gz
 foreign pg_ctl -D old/data stop
 
 start_mirror
@@ -79,8 +83,10 @@ regrow db import ../foreign.dump --yes
 serves 'Edda Finn' 16
 as_app 'alter table customers add email text; alter table sales.orders add total integer; create table sales.refunds ()'
 has 'permission denied' exits 1 as_app "copy customers to program 'true'"
-regrow db import - --yes <../foreign.sql.gz
+has 'left out: guard' regrow db import - --yes <../foreign.sql.gz
 serves 'Edda Finn Gus' 16
+as_app 'create view everybody as table customers'
+has '^regrow$' sh -c "regrow db shell -- -At -c 'select rolname from pg_roles where rolsuper' 2>/dev/null"
 
 echo '--- unknown versions'
 has 'postgres 99 is not supported: use 15, 16, 17' exits 2 regrow db upgrade --to 99 --yes

@@ -33,6 +33,10 @@ for verb in shell export rotate 'rm cache --yes' 'add postgres'; do
 done
 has 'may not' exits 3 with_token stranger ls
 
+echo '--- it is reported before it is full'
+regrow db shell --admin -- config set maxmemory 1mb </dev/null
+soon has 'it refuses writes at 1.0 MiB' regrow db ls
+
 echo '--- a kill'
 inside 2 'pkill -KILL valkey-server'
 soon is hello greeting

@@ -131,8 +131,10 @@ pub enum DatabaseProblem {
     Archiving,
     /// A backup fails, or is late.
     Backup,
-    /// A test restore fails.
+    /// A test restore fails, or a backup has found damaged pages.
     Verification,
+    /// A Valkey is near the limit at which it refuses writes.
+    Memory,
 }
 
 /// The ports of a database. They are the same on all nodes.

@@ -242,6 +242,9 @@ impl Prune {
 impl Switchover {
     pub(super) async fn run(&self, mut database: SelectedDatabase<'_>) -> Result<(), Failure> {
         let old = database.primary()?.clone();
+        if database.status.size == 1 {
+            return Err(Failure::usage(format!("{} has only one instance", old.group)));
+        }
         let is_replica = |instance: &InstanceId| *instance != old && database.status.reachable.contains(instance);
         if !database.status.reachable.iter().any(is_replica) {
             return Err(Failure::usage(format!("{} has no replica that responds", old.group)));

@@ -56,7 +56,10 @@ impl<'a> RestorePlan<'a> {
             let newest_first = stanza.backups.iter().rev().filter(is_early_enough);
             let (damaged, sound): (Vec<_>, Vec<_>) = newest_first.partition(|backup| backup.has_damaged_pages);
             let last_resort = damaged.first().copied();
-            let backups = Vec::from_iter(sound.into_iter().take(BACKUPS_TRIED).chain(last_resort));
+            // Another differential backup would share the files of its full one.
+            let earlier_full = sound.iter().skip(1).filter(|backup| backup.is_full);
+            let preferred = sound.first().into_iter().chain(earlier_full).copied();
+            let backups = Vec::from_iter(preferred.take(BACKUPS_TRIED).chain(last_resort));
             (!backups.is_empty()).then_some(RestorePlan { period, stanza, backups })
         };
         match at {
@@ -85,7 +88,7 @@ mod tests {
     }
 
     fn stanza(id: u32, ends: &[u64]) -> Stanza {
-        let backup = |end: &u64| Backup { ended: Time(*end), ..Backup::default() };
+        let backup = |end: &u64| Backup { is_full: true, ended: Time(*end), ..Backup::default() };
         Stanza { name: GenerationId(id).to_string(), backups: ends.iter().map(backup).collect(), last_segment: None }
     }
 
@@ -101,6 +104,13 @@ mod tests {
         assert_eq!(tried(&history(), &stanzas, Some(99)), Some(vec![50, 40, 30]));
         assert_eq!(tried(&history(), &stanzas, Some(105)), None);
         assert_eq!(tried(&history(), &stanzas, None), Some(vec![110]));
+    }
+
+    #[test]
+    fn after_the_newest_backup_only_full_ones_are_tried() {
+        let mut stanzas = [stanza(2, &[110, 120, 130, 140])];
+        stanzas[0].backups[2..].iter_mut().for_each(|backup| backup.is_full = false);
+        assert_eq!(tried(&history(), &stanzas, None), Some(vec![140, 120, 110]));
     }
 
     #[test]

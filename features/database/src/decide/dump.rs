@@ -220,7 +220,8 @@ mod tests {
     #[test]
     fn roles_are_found_in_statements_and_not_in_rows() {
         let found = scan(
-            "ALTER TABLE public.orders OWNER TO postgres;\r\n\
+            "CREATE TABLE public.orders ();\n\
+             ALTER TABLE public.orders OWNER TO postgres;\r\n\
              GRANT SELECT ON TABLE public.orders TO \"read; only\";\n\
              REVOKE ALL ON SCHEMA public FROM PUBLIC;\n\
              ALTER SCHEMA public OWNER TO pg_database_owner;\n\

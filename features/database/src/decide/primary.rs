@@ -43,12 +43,12 @@ impl PrimaryRound {
         // The former primary may have failed before it had archived all its segments.
         let may_have_gap = unarchived_bytes.is_some() || self.is_first;
         PrimaryReport {
-            version: None,
             size_bytes: self.figures.size_bytes,
             lag_bytes: self.replica_lags(),
             setup_error: self.setup_error.clone(),
             unarchived_bytes,
             archive_gap_at: if may_have_gap { Some(now) } else { earlier.archive_gap_at },
+            ..PrimaryReport::default()
         }
     }
 

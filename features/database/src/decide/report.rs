@@ -27,6 +27,8 @@ pub(crate) struct PrimaryReport {
     pub(crate) unarchived_bytes: Option<u64>,
     /// The archive may lack some of the log from before this moment, because it was dropped or lost in a failover.
     pub(crate) archive_gap_at: Option<Time>,
+    /// A Valkey refuses writes beyond this size.
+    pub(crate) size_bytes_max: Option<u64>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -54,6 +56,17 @@ pub(crate) struct Reports {
     pub(crate) founding_error: Option<String>,
 }
 
+impl PrimaryReport {
+    fn memory_problem(&self) -> Option<String> {
+        let limit = self.size_bytes_max?;
+        let is_near = self.size_bytes? >= limit - limit / 10;
+        let limit = regrow_text::size(limit);
+        is_near.then(|| {
+            format!("it refuses writes at {limit}, and has used nine tenths; delete keys, or use larger nodes")
+        })
+    }
+}
+
 impl Reports {
     /// The major version of the data.
     pub(crate) fn version(&self) -> Option<u32> {
@@ -76,7 +89,7 @@ impl Reports {
         }
     }
 
-    fn problems(&self, name: &Name, settings: &Settings, now: Time) -> [(DatabaseProblem, Option<String>); 5] {
+    fn problems(&self, name: &Name, settings: &Settings, now: Time) -> [(DatabaseProblem, Option<String>); 6] {
         let has_data = self.history.as_ref().is_some_and(|history| !history.is_lost);
         let founding = self.founding_error.as_ref().filter(|_| !has_data).map(|why| format!("it has no data: {why}"));
         let setup =
@@ -100,6 +113,7 @@ impl Reports {
             (DatabaseProblem::Archiving, archiving),
             (DatabaseProblem::Backup, failed.or(late)),
             (DatabaseProblem::Verification, damage.or(verification)),
+            (DatabaseProblem::Memory, self.primary.memory_problem()),
         ]
     }
 
@@ -113,4 +127,21 @@ impl Reports {
 
 fn one_line(text: &str) -> String {
     truncated_output(&text.replace(char::is_control, " "))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_valkey_has_a_problem_before_it_is_full() {
+        let has_problem = |size_bytes, size_bytes_max| {
+            let report = PrimaryReport { size_bytes: Some(size_bytes), size_bytes_max, ..PrimaryReport::default() };
+            report.memory_problem().is_some()
+        };
+        assert_eq!(
+            [has_problem(89, Some(100)), has_problem(90, Some(100)), has_problem(90, None)],
+            [false, true, false]
+        );
+    }
 }

@@ -1,4 +1,4 @@
-//! When a member of a PostgreSQL that makes no progress gives up: a replica its data, and a primary its role.
+//! When a member of a PostgreSQL that makes no progress is restarted, or gives up its data.
 
 use std::time::{Duration, Instant};
 

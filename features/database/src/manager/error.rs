@@ -52,7 +52,7 @@ pub(crate) enum ManagerError {
     Busy(String),
     #[error("the store was out of reach for too long")]
     LeaseLost,
-    #[error("the disk of this node is nearly full")]
+    #[error("the disk of its node is nearly full; `regrow db prune` deletes the data from before restores and imports")]
     DiskFull,
     #[error("the new data needs {}, and no replica's node has so much room", regrow_text::size(*.needed))]
     NoRoom { needed: u64 },

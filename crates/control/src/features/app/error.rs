@@ -55,7 +55,7 @@ pub enum DeployError {
     ForeignSecret { secret: Name, deploy: Name },
     #[error("the app {app} has edition {has}, and cannot return to an earlier one: its names would change")]
     EarlierEdition { app: Name, has: Edition },
-    #[error("the app {app} has no group `{name}`; it has {}", known.join(", "))]
+    #[error("the app {app} has no group `{name}`; it has {}", if known.is_empty() { "none".to_owned() } else { known.join(", ") })]
     NoGroup { app: Name, name: Name, known: Vec<String> },
     #[error(
         "each instance of group/{0} has data of its own, so a new one would start empty and a removed one would take its \

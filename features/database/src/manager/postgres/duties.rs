@@ -1,9 +1,9 @@
 //! The regular work of a member beside Patroni. The primary keeps the logins and reports the figures, and hands over
-//! if it is full or hangs. A replica that cannot catch up any more copies the data again.
+//! if it is full. A server that hangs is killed, and a replica that cannot catch up any more copies the data again.
 
 use super::client::{Leader, Server};
 use super::folders::MemberFolder;
-use super::{patroni, pgbackrest, room, setup, switchover};
+use super::{hang, patroni, pgbackrest, room, setup};
 use crate::decide::history::{GenerationId, ServingPeriod};
 use crate::decide::primary::PrimaryRound;
 use crate::decide::report::PrimaryReport;
@@ -18,6 +18,7 @@ use serde::Deserialize;
 use serde_json::json;
 use std::collections::BTreeSet;
 use std::convert::Infallible;
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 const PERIOD: Duration = Duration::from_secs(10);
@@ -88,6 +89,7 @@ impl Duties {
     ) -> Result<(), ManagerError> {
         room::report(manager).await?;
         let server = Server::local(period.version, settings.ports().server)?;
+        let data = MemberFolder(&manager.data).generation(period.id);
         match server.query_json::<Recovery>(RECOVERY).await {
             Ok(Recovery { is_replica: false, .. }) => {
                 self.standstill = None;
@@ -98,10 +100,10 @@ impl Duties {
                 if settings.archive == Archive::None {
                     return Ok(());
                 }
-                pgbackrest::push_leftovers(period.id, &MemberFolder(&manager.data).generation(period.id)).await
+                pgbackrest::push_leftovers(period.id, &data).await
             }
-            Ok(Recovery { position, .. }) => self.watch_standstill(manager, settings, position).await,
-            Err(_) => self.watch_standstill(manager, settings, None).await,
+            Ok(Recovery { position, .. }) => self.watch_standstill(manager, settings, &server, &data, position).await,
+            Err(_) => self.watch_standstill(manager, settings, &server, &data, None).await,
         }
     }
 
@@ -159,6 +161,8 @@ impl Duties {
         &mut self,
         manager: &Manager,
         settings: &Settings,
+        server: &Server,
+        data: &Path,
         position: Option<String>,
     ) -> Result<(), ManagerError> {
         self.last_setup = None;
@@ -169,36 +173,28 @@ impl Duties {
         if standstill.may_be_starting(now) {
             return Ok(());
         }
-        let leader = Leader::find(manager, settings).await.ok();
-        let is_leader = leader.as_ref().is_some_and(|leader| leader.instance == manager.instance);
-        let has_other_primary = match leader {
-            Some(leader) if !is_leader => leader.is_promoted().await,
-            Some(_) | None => false,
-        };
-        standstill.observe(has_other_primary, now);
-        if is_leader && standstill.is_silent(now) {
-            return hand_over_silent(manager, settings).await;
+        if standstill.is_silent(now) && hang::kill_if_hanging(server, data).await {
+            say("regrow: PostgreSQL has accepted no connection for too long, so it was killed");
+            self.standstill = None;
+            return Ok(());
         }
+        standstill.observe(has_other_primary(manager, settings).await, now);
         if !standstill.needs_new_copy(now) {
             return Ok(());
         }
-        self.standstill = None;
-        // Without `force`, Patroni refuses while it copies, rewinds or recovers.
+        // Without `force`, Patroni refuses while it copies, rewinds or starts its server. The next round then asks again.
         let url = patroni::url(settings, &manager.address, "/reinitialize");
         if patroni::post(manager, &url, &json!({})).await.is_ok_and(|response| response.is_success()) {
             say("regrow: this replica cannot catch up, so it copies the primary's data again");
+            self.standstill = None;
         }
         Ok(())
     }
 }
 
-/// Patroni checks its server over a connection that it keeps, so it does not notice when no new one is accepted.
-async fn hand_over_silent(manager: &Manager, settings: &Settings) -> Result<(), ManagerError> {
-    if !settings.is_replicated() {
-        return Err(ManagerError::Timeout("PostgreSQL"));
-    }
-    say("regrow: this primary accepts no connections, so a replica takes over");
-    switchover::run(manager, settings, &manager.instance, None).await
+async fn has_other_primary(manager: &Manager, settings: &Settings) -> bool {
+    let Ok(leader) = Leader::find(manager, settings).await else { return false };
+    leader.instance != manager.instance && leader.is_promoted().await
 }
 
 fn figures_query() -> String {

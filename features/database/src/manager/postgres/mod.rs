@@ -6,6 +6,7 @@ pub(super) mod client;
 mod duties;
 mod folders;
 pub(super) mod founding;
+mod hang;
 pub(super) mod import;
 pub(super) mod member;
 pub(super) mod operation;

@@ -126,6 +126,7 @@ async fn apply_settings(manager: &Manager, role: Role) -> Result<(), ManagerErro
         version: Some(settings.first_version),
         // Whole MiB, so that an idle database writes no reports.
         size_bytes: info.number("used_memory").map(|bytes| bytes.unsigned_abs().next_multiple_of(1 << 20)),
+        size_bytes_max: info.number("maxmemory").map(i64::unsigned_abs).filter(|bytes| *bytes > 0),
         lag_bytes,
         ..PrimaryReport::default()
     };

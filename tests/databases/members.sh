@@ -1,0 +1,76 @@
+#!/bin/bash
+# Trouble with single members that neither Patroni nor Sentinel handles by itself.
+# shellcheck source=tests/databases/lib.sh disable=SC2119
+. "$REPOSITORY/tests/databases/lib.sh"
+DATA=/var/lib/regrow-apps/shop/databases
+
+cache() { regrow db shell cache -- "$@" 2>/dev/null </dev/null; }
+crash_valkey() { # HOST COMMAND: it damages the file $log
+    inside "$1" "log=\$(ls $DATA/shop-cache/appendonlydir/*.incr.aof); pkill -STOP valkey-server; $2; pkill -KILL valkey-server"
+}
+copiers() { regrow db shell --admin -- -At -c "select sync_state from pg_stat_replication where application_name = 'pg_basebackup' and state = 'streaming'" 2>/dev/null </dev/null; }
+
+start_mirror
+rent 2 3 4
+create_cluster 2 3 4
+idle_app '{db: postgres, cache: valkey}'
+sed -i 's/web: {/web: {placement: {per_node: 1}, /' regrow.yaml
+regrow deploy
+sql 'create table notes (text text)'
+
+echo "--- Valkey's primary returns at once with a file that is too short"
+cache eval "for key = 1, 1000 do redis.call('set', key, key) end" 0
+soon is 0 database '.lag_bytes | add' cache
+host=$(primary_host cache)
+# shellcheck disable=SC2016 # the machine expands it
+crash_valkey "$host" 'truncate -s 100 $log'
+patiently has "^[^$host]$" primary_host cache
+patiently is_whole cache
+is 1000 cache dbsize
+
+echo "--- a replica's file ends with zeros"
+cache set last 1
+# shellcheck disable=SC2016 # the machine expands it
+crash_valkey "$host" 'head -c 4096 /dev/zero >>$log'
+patiently inside "$host" test -d $DATA/shop-cache/appendonlydir.damaged
+patiently is_whole cache
+
+echo '--- the primary is drained together with the archive, and each moment stays restorable'
+host=$(members '.[0].node[1:]' db-archive)
+[ "$(primary_host)" = "$host" ] || regrow db switchover --to "$(members ".[] | select(.node == \"n$host\").id")"
+soon is_whole
+soon database '.newest_backup'
+sql "insert into notes values ('before')"
+regrow node drain "n$host" --wait 3m
+soon sql "insert into notes values ('during')"
+moment=$(date -u +%FT%T.%3NZ)
+regrow node ready "n$host"
+patiently is_whole
+soon is '' inside "$host" "find $DATA/shop-db -name '*.ready'"
+soon has 'before.during' regrow db export --at "$moment" -- --format plain
+
+echo "--- the superuser's password is changed by hand"
+regrow db shell --admin -- -c "alter role current_user password 'mine'" </dev/null
+soon regrow db shell --admin -- -c 'select 1'
+
+echo '--- the primary hangs'
+host=$(primary_host)
+inside "$host" "kill -STOP \$(head -n 1 $DATA/shop-db/generation-*/postmaster.pid)"
+patiently sql "insert into notes values ('after')"
+has 'so it was killed' regrow logs db --since 5m --limit 10000
+patiently is_whole
+
+echo '--- a member that still copies the data confirms no commit'
+host=$(primary_host)
+regrow db restore --empty --yes &
+restore=$!
+# The copy of the files waits, while the stream of the log beside it goes on.
+# shellcheck disable=SC2016 # the machine expands it
+hold_copy() { inside "$1" 'timeout 120 sh -c "until [ \$(pgrep -c pg_basebackup) = 2 ]; do sleep 0.01; done" && pkill -STOP -o pg_basebackup'; }
+holders=()
+for other in 2 3 4; do [ $other = "$host" ] || { hold_copy $other & holders+=($!); }; done
+wait "${holders[@]}"
+soon has async copiers
+exits 124 timeout 8 regrow db shell -- -c 'create table lonely ()' </dev/null
+for other in 2 3 4; do inside $other 'pkill -CONT pg_basebackup || true'; done
+wait $restore
