@@ -1,6 +1,8 @@
 //! When a member of a PostgreSQL that makes no progress is restarted, or gives up its data.
+//!
+//! Each moment here is the manager's uptime, so that a wall clock that is set costs no member its data.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// An ordinary start takes less.
 const START_TIME: Duration = Duration::from_secs(10);
@@ -14,36 +16,36 @@ const SILENCE_MAX: Duration = Duration::from_secs(45);
 pub(crate) struct Standstill {
     /// Its place in the write-ahead log. `None`: PostgreSQL does not respond.
     position: Option<String>,
-    since: Instant,
+    since: Duration,
     /// Since when another member has been seen as the primary without a break.
-    primary_since: Option<Instant>,
+    primary_since: Option<Duration>,
 }
 
 impl Standstill {
     /// Goes on with the earlier one, unless the member has made progress.
-    pub(crate) fn at(position: Option<String>, earlier: Option<Standstill>, now: Instant) -> Standstill {
+    pub(crate) fn at(position: Option<String>, earlier: Option<Standstill>, now: Duration) -> Standstill {
         match earlier {
             Some(earlier) if position.is_none() || position == earlier.position => earlier,
             Some(_) | None => Standstill { position, since: now, primary_since: None },
         }
     }
 
-    pub(crate) fn may_be_starting(&self, now: Instant) -> bool {
-        now.duration_since(self.since) < START_TIME
+    pub(crate) fn may_be_starting(&self, now: Duration) -> bool {
+        now.saturating_sub(self.since) < START_TIME
     }
 
     /// Whether PostgreSQL has accepted no connection for too long.
-    pub(crate) fn is_silent(&self, now: Instant) -> bool {
-        self.position.is_none() && now.duration_since(self.since) >= SILENCE_MAX
+    pub(crate) fn is_silent(&self, now: Duration) -> bool {
+        self.position.is_none() && now.saturating_sub(self.since) >= SILENCE_MAX
     }
 
-    pub(crate) fn observe(&mut self, has_other_primary: bool, now: Instant) {
+    pub(crate) fn observe(&mut self, has_other_primary: bool, now: Duration) {
         self.primary_since = has_other_primary.then(|| self.primary_since.unwrap_or(now));
     }
 
     /// Only the time beside a primary counts. Without one, this member may have the last copy of a commit.
-    pub(crate) fn needs_new_copy(&self, now: Instant) -> bool {
-        self.primary_since.is_some_and(|since| now.duration_since(since) >= STANDSTILL_MAX)
+    pub(crate) fn needs_new_copy(&self, now: Duration) -> bool {
+        self.primary_since.is_some_and(|since| now.saturating_sub(since) >= STANDSTILL_MAX)
     }
 }
 
@@ -53,11 +55,10 @@ mod tests {
 
     /// Each round has its second, the replica's position, and whether there is a primary.
     fn needs_new_copy_after(rounds: &[(u64, Option<&str>, bool)]) -> bool {
-        let start = Instant::now();
         let mut earlier = None;
         let mut verdict = false;
         for (second, position, has_primary) in rounds {
-            let now = start + Duration::from_secs(*second);
+            let now = Duration::from_secs(*second);
             let mut standstill = Standstill::at(position.map(str::to_owned), earlier, now);
             standstill.observe(*has_primary, now);
             verdict = standstill.needs_new_copy(now);
@@ -75,9 +76,8 @@ mod tests {
 
     #[test]
     fn only_a_member_that_never_responds_is_silent() {
-        let start = Instant::now();
         let is_silent = |position: Option<&str>, seconds| {
-            Standstill::at(position.map(str::to_owned), None, start).is_silent(start + Duration::from_secs(seconds))
+            Standstill::at(position.map(str::to_owned), None, Duration::ZERO).is_silent(Duration::from_secs(seconds))
         };
         assert_eq!([is_silent(None, 44), is_silent(None, 45), is_silent(Some("0/1"), 45)], [false, true, false]);
     }

@@ -19,6 +19,7 @@ use serde_json::json;
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::path::Path;
+use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
 const PERIOD: Duration = Duration::from_secs(10);
@@ -77,7 +78,7 @@ pub(super) async fn run(manager: &Manager) -> Infallible {
 
 impl Duties {
     fn pause(&self) -> Duration {
-        let is_starting = self.standstill.as_ref().is_some_and(|standstill| standstill.may_be_starting(Instant::now()));
+        let is_starting = self.standstill.as_ref().is_some_and(|standstill| standstill.may_be_starting(uptime()));
         if is_starting { START_PERIOD } else { PERIOD }
     }
 
@@ -167,7 +168,7 @@ impl Duties {
     ) -> Result<(), ManagerError> {
         self.last_setup = None;
         self.has_reported = false;
-        let now = Instant::now();
+        let now = uptime();
         let earlier = self.standstill.take();
         let standstill = self.standstill.insert(Standstill::at(position, earlier, now));
         if standstill.may_be_starting(now) {
@@ -190,6 +191,11 @@ impl Duties {
         }
         Ok(())
     }
+}
+
+fn uptime() -> Duration {
+    static START: LazyLock<Instant> = LazyLock::new(Instant::now);
+    START.elapsed()
 }
 
 async fn has_other_primary(manager: &Manager, settings: &Settings) -> bool {
