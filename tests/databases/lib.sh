@@ -48,6 +48,11 @@ as_app() { regrow shell web -- sh -c 'psql -qAtX "$DATABASE_URL" -c "$0"' "$1" <
 unplug() { on "$1" iptables -t raw -I OUTPUT -j DROP; } # HOST: its kernel must close no connection
 plug() { on "$1" iptables -t raw -F; }
 
+signal_replicas() { # SIGNAL PRIMARY_HOST: to Patroni and PostgreSQL on the others of three machines
+    local other
+    for other in 2 3 4; do [ $other = "$2" ] || inside $other "pkill -$1 -f '^(/runtime/p|postgres: )'"; done
+}
+
 signal_all() { # SIGNAL HOST: to each process of that machine
     nsenter "--pid=/proc/$(<"$TOP/m$2.pid")/ns/pid_for_children" kill "-$1" -- -1
 }

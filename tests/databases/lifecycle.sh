@@ -44,20 +44,19 @@ soon is_whole
 soon is_whole cache
 soon has 'ANY 1' sql 'show synchronous_standby_names'
 has_data
-has 'database: postgres 17.*shop-db-. is 0 B behind' regrow explain group/shop-db
+soon has 'database: postgres 17.*shop-db-. is 0 B behind' regrow explain group/shop-db
 
 echo '--- a primary that restarts without replicas acknowledges nothing'
 host=$(primary_host)
-signal_replicas() { for other in 2 3 4; do [ $other = "$host" ] || inside $other "pkill -$1 -f '^(/runtime/p|postgres: )'"; done; }
 timeline() { sql 'select left(pg_walfile_name(pg_current_wal_lsn()), 8)' 2>/dev/null; }
 is_promoted_since() { local new && new=$(timeline) && [ "$new" != "$1" ]; }
 before=$(timeline)
-signal_replicas STOP
+signal_replicas STOP "$host"
 patiently has 'ANY 1 \(\*\)' sql 'show synchronous_standby_names'
 inside "$host" "pkill -KILL -f '^(/runtime/p|postgres: )'"
 patiently is_promoted_since "$before"
 exits 124 timeout 8 regrow db shell -- -c 'create table lonely ()' </dev/null
-signal_replicas CONT
+signal_replicas CONT "$host"
 patiently is_whole
 has_data
 

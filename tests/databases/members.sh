@@ -74,3 +74,19 @@ soon has async copiers
 exits 124 timeout 8 regrow db shell -- -c 'create table lonely ()' </dev/null
 for other in 2 3 4; do inside $other 'pkill -CONT pg_basebackup || true'; done
 wait $restore
+
+echo '--- the primary is lost while no replica counts for the quorum'
+soon is_whole
+sql "create table notes as select 'kept' as text"
+has 'is the primary, or is starting' exits 1 regrow db promote --yes
+host=$(primary_host)
+signal_replicas STOP "$host"
+patiently has 'ANY 1 \(\*\)' sql 'show synchronous_standby_names'
+unplug "$host"
+kill -KILL "$(<"../m$host.pid")"
+signal_replicas CONT "$host"
+patiently has 'not the healthiest node' exits '0|1' regrow logs db --since 10s
+soon has 'read .regrow db promote --help' regrow db ls
+has 'add --yes' exits 3 regrow db promote </dev/null
+regrow db promote --yes
+soon has kept sql 'update notes set text = text returning text'

@@ -7,7 +7,7 @@ use clap::Args;
 use regrow_backup::cli::parse_time;
 use regrow_client::exit::{Failure, print};
 use regrow_model::spec::Engine;
-use regrow_model::{InstanceId, Name, Time};
+use regrow_model::{Name, Time};
 use regrow_node::clock::now;
 use regrow_sys::error::reason;
 use std::fs::File;
@@ -138,23 +138,6 @@ pub(super) struct Prune {
     consent: Consent,
 }
 
-/// Make a replica the primary
-///
-/// No commit is lost. The app's connections are closed, and new ones wait for a few seconds.
-///
-/// Examples:
-///   regrow db switchover
-///   regrow db switchover --to shop-db-2
-#[derive(Args)]
-#[command(verbatim_doc_comment)]
-pub(super) struct Switchover {
-    #[command(flatten)]
-    pub(super) database: DatabaseChoice,
-    /// Prefer this replica of a PostgreSQL
-    #[arg(long, value_name = "INSTANCE")]
-    to: Option<InstanceId>,
-}
-
 impl Shell {
     pub(super) async fn run(&self, database: SelectedDatabase<'_>) -> Result<(), Failure> {
         let mut command = ManagerCommand { is_interactive: true, ..ManagerCommand::of(&["shell"]) };
@@ -236,27 +219,6 @@ impl Prune {
         self.consent.ask(&format!("This deletes the earlier data of {group}, so `regrow db undo` has no way back."))?;
         database.run(ManagerCommand::of(&["prune"])).await?;
         print(&format!("The nodes now delete the earlier data of {group}. Its backups stay.\n"))
-    }
-}
-
-impl Switchover {
-    pub(super) async fn run(&self, mut database: SelectedDatabase<'_>) -> Result<(), Failure> {
-        let old = database.primary()?.clone();
-        if database.status.size == 1 {
-            return Err(Failure::usage(format!("{} has only one instance", old.group)));
-        }
-        let is_replica = |instance: &InstanceId| *instance != old && database.status.reachable.contains(instance);
-        if !database.status.reachable.iter().any(is_replica) {
-            return Err(Failure::usage(format!("{} has no replica that responds", old.group)));
-        }
-        let mut command = ManagerCommand::of(&["switchover", "--from", &old.to_string()]);
-        match &self.to {
-            Some(new) if is_replica(new) => command.arguments.extend(["--prefer".to_owned(), new.to_string()]),
-            Some(new) => return Err(Failure::usage(format!("{new} is not a replica of {old} that responds"))),
-            None => {}
-        }
-        database.run(command).await?;
-        database.wait_for(|status| status.primary.as_ref() != Some(&old)).await
     }
 }
 

@@ -3,6 +3,7 @@ use regrow_client::exit::{Failure, plain, print, print_json};
 use regrow_control::features::app::DeployDetails;
 use regrow_control::features::database::DatabaseStatus;
 use regrow_model::Time;
+use regrow_model::spec::Engine;
 use regrow_node::clock::now;
 use regrow_text::counted;
 
@@ -42,5 +43,9 @@ fn described(database: &DatabaseStatus, now: Time) -> String {
     details.extend(database.backup_summary(now));
     details.extend(database.report.problems.values().map(|problem| format!("problem: {}", plain(problem))));
     details.extend(database.notes.iter().cloned());
+    let has_lost_primary = database.primary.as_ref().is_some_and(|primary| !database.reachable.contains(primary));
+    if has_lost_primary && database.engine == Engine::Postgres && !database.reachable.is_empty() {
+        details.push("if no replica takes over within a minute, read `regrow db promote --help`".to_owned());
+    }
     format!("{}: {}\n  {}\n", database.name, database.summary(), details.join("\n  "))
 }

@@ -1,5 +1,6 @@
 mod data;
 mod list;
+mod primary;
 mod selected;
 mod settings;
 mod upgrade;
@@ -40,7 +41,8 @@ enum Verb {
     Restore(data::Restore),
     Undo(data::Undo),
     Prune(data::Prune),
-    Switchover(data::Switchover),
+    Switchover(primary::Switchover),
+    Promote(primary::Promote),
     Rotate(settings::Rotate),
     Upgrade(upgrade::Upgrade),
 }
@@ -75,6 +77,7 @@ impl Db {
             Verb::Undo(undo) => undo.run(select(&undo.database.name)?).await,
             Verb::Prune(prune) => prune.run(select(&prune.database.name)?).await,
             Verb::Switchover(switchover) => switchover.run(select(&switchover.database.name)?).await,
+            Verb::Promote(promote) => promote.run(select(&promote.database.name)?).await,
             Verb::Rotate(rotate) => rotate.run(select(&rotate.database.name)?).await,
             Verb::Upgrade(upgrade) => upgrade.run(select(&upgrade.database.name)?).await,
         }

@@ -5,6 +5,7 @@ pub(crate) mod dump;
 pub(crate) mod history;
 pub(crate) mod keys;
 pub(crate) mod primary;
+pub(crate) mod promotion;
 pub(crate) mod report;
 pub(crate) mod restart;
 pub(crate) mod room;

@@ -46,6 +46,10 @@ pub(crate) enum ManagerError {
     NotServing,
     #[error("{0} is no longer the primary: try again")]
     NotPrimary(InstanceId),
+    #[error("{0} is the primary, or is starting as that; nothing was changed")]
+    HasPrimary(InstanceId),
+    #[error("no replica runs: see `regrow logs`, or use `regrow db restore --latest`")]
+    NoReplica,
     #[error("no replica has taken over: {0}")]
     Switchover(String),
     #[error("{0} is under way: wait for its end")]

@@ -44,6 +44,8 @@ enum Verb {
         #[arg(long)]
         prefer: Option<InstanceId>,
     },
+    /// Make the furthest replica the primary, although it may lack commits
+    Promote,
     /// Run the database's own client
     Shell {
         /// As the superuser
@@ -118,6 +120,7 @@ async fn of_postgres(manager: &Manager, settings: &Settings, verb: Verb) -> Resu
         Verb::Archive => postgres::archive::run(manager, settings).await,
         Verb::Flush => postgres::archive::flush(manager, settings).await,
         Verb::Switchover { from, prefer } => postgres::switchover::run(manager, settings, &from, prefer.as_ref()).await,
+        Verb::Promote => postgres::promotion::run(manager, settings).await,
         Verb::Shell { admin, arguments } => postgres::client::shell(manager, settings, admin, &arguments).await,
         Verb::Export { at: None, arguments } => postgres::client::export(manager, settings, &arguments).await,
         Verb::Export { at: Some(at), arguments } => {
@@ -145,6 +148,7 @@ async fn of_valkey(manager: &Manager, settings: &Settings, verb: Verb) -> Result
         Verb::Import => valkey::client::import(manager, settings).await,
         Verb::Archive
         | Verb::Flush
+        | Verb::Promote
         | Verb::Restore { .. }
         | Verb::Empty
         | Verb::Upgrade { .. }

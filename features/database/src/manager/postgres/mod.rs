@@ -12,6 +12,7 @@ pub(super) mod member;
 pub(super) mod operation;
 mod patroni;
 mod pgbackrest;
+pub(super) mod promotion;
 pub(super) mod restore;
 mod room;
 mod setup;

@@ -24,8 +24,9 @@ const CONFIG: &str = "/run/postgresql/patroni.yml";
 const BASE_CONFIG: &str = "/run/postgresql/base.conf";
 const API_USER: &str = "regrow";
 const RESPONSE_BYTES_MAX: usize = 4_096;
+const READ_TIME_MAX: Duration = Duration::from_secs(10);
 /// A switchover responds when it has ended.
-const RESPONSE_TIME_MAX: Duration = Duration::from_secs(30);
+const CHANGE_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// Writes this member's configuration, and returns whether it has changed.
 pub(super) async fn configure(
@@ -123,13 +124,33 @@ pub(super) fn shared_config(settings: &Settings, is_strict: bool) -> Value {
         "failsafe_mode": true,
         // The quorum has all acknowledged commits. A limit would only prevent the failover after a large unfinished transaction.
         "maximum_lag_on_failover": i64::MAX,
+        // Otherwise a former primary could win with a longer log that was never acknowledged, and lose its successor's commits.
+        "check_timeline": true,
         "primary_start_timeout": 15,
         "primary_stop_timeout": 30,
         "postgresql": {"use_pg_rewind": true, "parameters": {"max_connections": 200}},
     })
 }
 
+pub(super) async fn get(manager: &Manager, url: &str) -> Result<Response, ManagerError> {
+    send(manager, "GET", url, Vec::new(), READ_TIME_MAX).await
+}
+
 pub(super) async fn post(manager: &Manager, url: &str, body: &Value) -> Result<Response, ManagerError> {
+    send(manager, "POST", url, body.to_string().into(), CHANGE_TIME_MAX).await
+}
+
+pub(super) fn url(settings: &Settings, address: &str, path: &str) -> String {
+    format!("http://{}{path}", authority(address, settings.ports().failover))
+}
+
+async fn send(
+    manager: &Manager,
+    method: &str,
+    url: &str,
+    body: Vec<u8>,
+    time_max: Duration,
+) -> Result<Response, ManagerError> {
     let login = format!("{API_USER}:{}", manager.credentials.failover().expose());
     let basic = format!("Basic {}", base64::prelude::BASE64_STANDARD.encode(login));
     let headers = vec![
@@ -137,16 +158,11 @@ pub(super) async fn post(manager: &Manager, url: &str, body: &Value) -> Result<R
         (CONTENT_TYPE, HeaderValue::from_static("application/json")),
     ];
     let target = Target::url(url).map_err(|error| ManagerError::Patroni(error.into()))?;
-    let request =
-        Request { target: &target, method: "POST", headers, body: body.to_string().into(), tls: Tls::with_ca(None) };
-    match tokio::time::timeout(RESPONSE_TIME_MAX, regrow_http::send(request, RESPONSE_BYTES_MAX)).await {
+    let request = Request { target: &target, method, headers, body, tls: Tls::with_ca(None) };
+    match tokio::time::timeout(time_max, regrow_http::send(request, RESPONSE_BYTES_MAX)).await {
         Ok(response) => response.map_err(|error| ManagerError::Patroni(error.into())),
         Err(_) => Err(ManagerError::Timeout("Patroni")),
     }
-}
-
-pub(super) fn url(settings: &Settings, address: &str, path: &str) -> String {
-    format!("http://{}{path}", authority(address, settings.ports().failover))
 }
 
 fn store_section(manager: &Manager) -> Result<Value, ManagerError> {
