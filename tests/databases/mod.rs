@@ -3,21 +3,14 @@
 use crate::network::PRIVATE;
 use crate::support::needs::{SCRIPT, SSHD};
 use crate::support::script::run;
+use crate::support::{Cluster, guide};
 use regrow_testing::Need::{self, All, Installed, Package, Program};
 use regrow_testing::{installed, needs};
 use std::ffi::OsStr;
 
-const MACHINES: Need = All(&[
-    SCRIPT,
-    SSHD,
-    PRIVATE,
-    Program("etcd"),
-    Program("haproxy"),
-    Program("strip"),
-    Package("postgresql"),
-    Installed("database-channel"),
-    Installed("build-wheels"),
-]);
+const BARE_MACHINES: Need = All(&[SCRIPT, SSHD, PRIVATE, Program("etcd"), Program("haproxy"), Program("strip")]);
+const MACHINES: Need =
+    All(&[BARE_MACHINES, Package("postgresql"), Installed("database-channel"), Installed("build-wheels")]);
 
 fn run_with_mirror(script: &str, host_count: u8, programs: &[&str], further: &[(&str, &OsStr)]) {
     let channel = installed("database-channel");
@@ -27,13 +20,51 @@ fn run_with_mirror(script: &str, host_count: u8, programs: &[&str], further: &[(
     run(&format!("databases/{script}"), host_count, programs, &variables);
 }
 
+#[test]
+fn a_valkey_on_one_node_keeps_its_keys() {
+    needs!(BARE_MACHINES, "redis-cli", Installed("channel"));
+    let channel = installed("channel");
+    run("databases/one_node.sh", 2, &[], &[("CHANNEL", channel.as_os_str())]);
+}
+
 mod long {
     use super::*;
 
     #[test]
     fn the_three_commands_of_the_readme_survive_the_loss_of_a_machine() {
         needs!(MACHINES, "pebble");
-        run_with_mirror("readme.sh", 5, &[], &[]);
+        run_with_mirror("readme.sh", 7, &[], &[]);
+    }
+
+    #[test]
+    fn the_tutorial_under_load_on_small_machines() {
+        needs!(MACHINES, "pebble", "wrk");
+        let (examples, folder) = (guide::examples("tutorial.md"), Cluster::empty());
+        for (number, example) in examples.iter().enumerate() {
+            folder.write(&format!("{number:02}.sh"), &example.command);
+        }
+        run_with_mirror("tutorial.sh", 4, &[], &[("COMMANDS", folder.path("").as_os_str())]);
+        for (number, example) in examples.iter().enumerate() {
+            example.check("tutorial.md", &folder.read(&format!("{number:02}.sh.out")));
+        }
+    }
+
+    #[test]
+    fn five_instances_with_workers_and_a_preview() {
+        needs!(MACHINES, "git");
+        run_with_mirror("workers.sh", 6, &[], &[]);
+    }
+
+    #[test]
+    fn members_that_hang_or_are_damaged_lose_nothing() {
+        needs!(MACHINES);
+        run_with_mirror("members.sh", 4, &[], &[]);
+    }
+
+    #[test]
+    fn a_broken_archive_is_reported_and_repaired() {
+        needs!(MACHINES, "losetup", "mkfs.ext4");
+        run_with_mirror("archive.sh", 2, &[], &[]);
     }
 
     #[test]
