@@ -36,7 +36,8 @@ pub(crate) fn stat(pid: u32) -> io::Result<Option<Stat>> {
         fs::File::open(format!("/proc/{pid}/stat")).and_then(|file| file.take(STAT_BYTES_MAX).read_to_end(&mut text));
     match read {
         Ok(_) => match parse(pid, &String::from_utf8_lossy(&text)) {
-            Some(stat) => Ok(Some(stat)),
+            Some(StatLine::Present(stat)) => Ok(Some(stat)),
+            Some(StatLine::Reaped) => Ok(None),
             None => Err(io::Error::new(io::ErrorKind::InvalidData, format!("/proc/{pid}/stat is not understood"))),
         },
         Err(source) if is_gone(&source) => Ok(None),
@@ -194,19 +195,29 @@ fn kib(text: &str, name: &str) -> u64 {
     line.and_then(|line| line.split_whitespace().next()?.parse().ok()).unwrap_or(0)
 }
 
+#[derive(Debug, PartialEq, Eq)]
+enum StatLine {
+    Present(Stat),
+    /// Its parent collected it while the file was read. The kernel then gives -1 as its session.
+    Reaped,
+}
+
 /// The name in the second field may hold spaces and brackets, so fields count from the last bracket.
-fn parse(pid: u32, text: &str) -> Option<Stat> {
+fn parse(pid: u32, text: &str) -> Option<StatLine> {
     let (_, rest) = text.rsplit_once(')')?;
     let fields: Vec<&str> = rest.split_ascii_whitespace().collect();
     // Field 3 of proc(5) is the first behind the name.
     let field = |number: usize| fields.get(number - 3).copied();
-    Some(Stat {
+    if field(6)? == "-1" {
+        return Some(StatLine::Reaped);
+    }
+    Some(StatLine::Present(Stat {
         id: ProcessId { pid, start_ticks: field(22)?.parse().ok()? },
         state: *field(3)?.as_bytes().first()?,
         parent: field(4)?.parse().ok()?,
         session: field(6)?.parse().ok()?,
         cpu_ticks: field(14)?.parse::<u64>().ok()?.saturating_add(field(15)?.parse().ok()?),
-    })
+    }))
 }
 
 #[cfg(test)]
@@ -217,11 +228,17 @@ mod tests {
     #[test]
     fn reads_stat_behind_any_name() {
         let text = "7 (a) S 9) R 3 7 5 0 -1 4194560 1 0 0 0 4 2 9 9 20 0 1 0 8812 10 1";
-        let stat = parse(7, text).expect("a whole line");
+        let Some(StatLine::Present(stat)) = parse(7, text) else { panic!("the line is whole") };
         assert_eq!((stat.id.start_ticks, stat.state, stat.parent, stat.session), (8812, b'R', 3, 5));
         assert_eq!(stat.cpu_ticks, 6);
         assert_eq!(parse(7, "7 (a) R 3"), None);
         assert_eq!(parse(7, ""), None);
+    }
+
+    #[test]
+    fn a_process_that_is_reaped_during_the_read_is_gone() {
+        let text = "7 (true) X 0 -1 -1 0 -1 4227084 65 0 0 0 0 0 0 0 20 0 0 0 8812 0 0";
+        assert_eq!(parse(7, text), Some(StatLine::Reaped));
     }
 
     /// Shows that a process which has ended is told from one that is there.
