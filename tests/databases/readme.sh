@@ -21,6 +21,8 @@ loses_nothing() {
     is '' comm -23 ../expected ../stored
 }
 
+has_archive_with_copy() { lacks 'shop-db-archive-0  lost|out of reach' regrow status; }
+
 replace() { # HOST NEW_HOST
     echo "--- n$1 is destroyed; the primary is on n$(primary_host)"
     unplug "$1"
@@ -37,6 +39,7 @@ replace() { # HOST NEW_HOST
     within 9 is_whole
     has "n$2" members 'map(.node) | join(" ")'
     soon has 'ANY 1 \(.*,.*\)' sql 'show synchronous_standby_names'
+    within 9 has_archive_with_copy
     loses_nothing
 }
 

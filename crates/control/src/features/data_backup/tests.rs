@@ -547,6 +547,27 @@ fn lost_data_is_restored_by_itself_only_with_the_key_and_after_its_delay() {
 }
 
 #[test]
+fn lost_data_is_restored_after_the_removal_of_a_failed_node_but_not_after_a_stop() {
+    for is_removed in [true, false] {
+        let mut world = running(3, "backups: {}", "db: {command: [v1], data: [tables], restore_lost_after: 10m}");
+        hours(&mut world, 1, 10);
+        let lost = home(&world, "db-0");
+        world.lose(lost.as_str());
+        let failed = observed::Member::clone(&world.view.members[&lost]);
+        world.now = world.now.after(MINUTE);
+        if is_removed {
+            let cause = world.cause();
+            let removal = apply::node_goal(&world.view, &lost, Some(NodeGoal::Stop), None, &cause, world.now);
+            world.commit(removal.expect("it is removed"));
+        } else {
+            world.put(Record::Member(lost, Box::new(observed::Member { standing: Standing::Left, ..failed })));
+        }
+        assert_eq!(restore::due_restore(&world.view, world.now.after(MINUTE * 8)), None);
+        assert_eq!(restore::due_restore(&world.view, world.now.after(MINUTE * 9)).is_some(), is_removed);
+    }
+}
+
+#[test]
 fn a_restore_of_replicated_data_warns_and_is_not_advised_beside_a_primary() {
     let groups = "db: {command: [v1], size: 2, data: [tables], check: /up, primary: /primary}";
     let mut world = running(2, "backups: {}", groups);

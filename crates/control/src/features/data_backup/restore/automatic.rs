@@ -4,6 +4,8 @@ use super::super::slot::{self, DataSlot, Selection};
 use super::plan::{RestoreRequest, plan};
 use crate::features::group::is_paused;
 use regrow_model::backup::{Restore, RestorePhase};
+use regrow_model::database::archive_group;
+use regrow_model::desired::NodeGoal;
 use regrow_model::{Name, Standing, Time, View};
 use std::time::Duration;
 
@@ -31,13 +33,27 @@ fn is_overdue(view: &View, slot: &DataSlot, now: Time) -> bool {
     has_waited(view, slot, &slot.node, now) && !super::is_involved(view, &slot.id)
 }
 
-/// A node that an operator has drained or stopped is expected back.
 fn has_waited(view: &View, slot: &DataSlot, node: &Name, now: Time) -> bool {
     let delay = view.groups.get(&slot.id.group).and_then(|group| group.spec.restore_lost_after);
-    let failed = view.members.get(node).filter(|member| member.standing == Standing::Failed);
-    let lost_at = failed.and_then(|member| member.confirmed);
-    let is_due = lost_at.zip(delay).is_some_and(|(lost_at, delay)| now >= lost_at.after(delay.0));
-    is_due && view.is_lost(node) && !view.node_goals.contains_key(node)
+    lost_at(view, slot, node).zip(delay).is_some_and(|(lost_at, delay)| now >= lost_at.after(delay.0))
+}
+
+/// `None` for a node that is expected back, as one that an operator has drained or stopped.
+fn lost_at(view: &View, slot: &DataSlot, node: &Name) -> Option<Time> {
+    let member = view.members.get(node).filter(|_| view.is_lost(node))?;
+    let confirmed = member.confirmed?;
+    let goal = view.node_goals.get(node).map(|wanted| wanted.goal);
+    let is_lost = match member.standing {
+        Standing::Alive => false,
+        Standing::Failed => goal.is_none(),
+        Standing::Left => {
+            let has_failed_before_its_removal = confirmed < member.since;
+            // A database has no backups while its archive waits, and it fills a restored one again.
+            let is_archive = view.databases.keys().any(|database| archive_group(database) == slot.id.group);
+            goal != Some(NodeGoal::Drain) && (has_failed_before_its_removal || is_archive)
+        }
+    };
+    is_lost.then_some(confirmed)
 }
 
 fn blocks(last: &Restore, now: Time) -> bool {
