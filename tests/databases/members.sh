@@ -85,7 +85,7 @@ patiently has 'ANY 1 \(\*\)' sql 'show synchronous_standby_names'
 unplug "$host"
 kill -KILL "$(<"../m$host.pid")"
 signal_replicas CONT "$host"
-patiently has 'not the healthiest node' exits '0|1' regrow logs db --since 10s
+patiently has 'not the healthiest node' exits 5 regrow logs db --since 10s
 soon has 'read .regrow db promote --help' regrow db ls
 has 'add --yes' exits 3 regrow db promote </dev/null
 regrow db promote --yes
