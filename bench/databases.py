@@ -140,7 +140,7 @@ class ByRegrow(Cluster):
 
 
 class ByHand(Cluster):
-    """With the same durability, and otherwise with defaults."""
+    """With the same durability, and otherwise with defaults. Only a client that asks for TLS gets it."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -150,6 +150,8 @@ class ByHand(Cluster):
         Path("haproxy.cfg").write_text(HAPROXY + servers)
         start(*on(CLIENT, "haproxy", "-f", "haproxy.cfg"))
         shell("install -d -o postgres members")
+        shell("openssl req -x509 -newkey rsa -noenc -subj /CN=bench -keyout members/tls.pem -out members/tls.pem 2>/dev/null")
+        shell("chown postgres members/tls.pem")
         for host in MEMBERS:
             Path(f"n{host}.yml").write_text(json.dumps(self.config(host)))
             self.boot(host)
@@ -159,7 +161,9 @@ class ByHand(Cluster):
     def config(host: int) -> dict[str, object]:
         folder = Path("members").resolve()
         api, server = f"{address(host)}:8008", f"{address(host)}:5432"
-        logins = {"superuser": {"username": "postgres", "password": "bench"}, "replication": {"username": "replica", "password": "bench"}}
+        replication = {"username": "replica", "password": "bench", "sslmode": "disable"}
+        logins = {"superuser": {"username": "postgres", "password": "bench"}, "replication": replication}
+        tls = {"ssl": "on", "ssl_cert_file": f"{folder}/tls.pem", "ssl_key_file": f"{folder}/tls.pem"}
         shared = {"synchronous_mode": "quorum", "synchronous_mode_strict": True, "postgresql": {"use_pg_rewind": True}}
         return {
             "name": f"n{host}",
@@ -175,7 +179,7 @@ class ByHand(Cluster):
                 "pgpass": f"{folder}/n{host}.pgpass",
                 "authentication": logins,
                 "pg_hba": ["host all all all scram-sha-256", "host replication all all scram-sha-256"],
-                "parameters": {"unix_socket_directories": ""},
+                "parameters": {"unix_socket_directories": "", **tls},
             },
         }
 
@@ -215,9 +219,9 @@ def measure(is_regrow: bool, rounds: int, seconds: int) -> Figures:
     cluster.wait_until_whole()
     cluster.sql("create table commits (id uuid primary key)")
     output(*on(CLIENT, POSTGRES / "pgbench", "-i", "-s", "10", cluster.url))
-    figures: Figures = {"prefer": [], "disable": [], "drain": [], "power": []}
+    figures: Figures = {"require": [], "disable": [], "drain": [], "power": []}
     for _ in range(rounds):
-        for ssl_mode in ["prefer", "disable"]:
+        for ssl_mode in ["require", "disable"]:
             figures[ssl_mode].append(throughput(cluster, seconds, ssl_mode))
     figures["memory"] = [memory_of(host) for host in MEMBERS]
     for _ in range(rounds):
@@ -241,9 +245,14 @@ def section(quick: bool) -> str:
     ours = trial.run(measure, True, *sizes)
     theirs = trial.run(measure, False, *sizes)
     table = PeerTable("three instances", "by hand")
-    for label, mode in [("pgbench, transactions/s", "prefer"), ("the same with `sslmode=disable`", "disable")]:
-        ratio = statistics.median(ours[mode]) / statistics.median(theirs[mode])
-        cells = [spread(figures[mode], "{:.0f}") for figures in (ours, theirs)]
+    comparisons = [
+        ("pgbench by default, where only Regrow has TLS, transactions/s", ours["require"], theirs["disable"]),
+        ("both with TLS", ours["require"], theirs["require"]),
+        ("both without", ours["disable"], theirs["disable"]),
+    ]
+    for label, our_rates, their_rates in comparisons:
+        ratio = statistics.median(our_rates) / statistics.median(their_rates)
+        cells = [spread(rates, "{:.0f}") for rates in (our_rates, their_rates)]
         table.row(label, *cells, f"{ratio:.2f}", f"ratio ≥ {THROUGHPUT_RATIO_MIN}", ratio >= THROUGHPUT_RATIO_MIN)
     table.compare("pause after a power cut, s", "{:.1f}", ours["power"], theirs["power"], round(statistics.median(theirs["power"]), 1))
     table.compare("pause of a drain, s", "{:.1f}", ours["drain"], theirs["drain"], DRAIN_PAUSE_MAX_S, is_for_all=True)
