@@ -4,9 +4,9 @@ use regrow_model::InstanceId;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
-/// A member's response to `GET /patroni`. Source: Patroni 4's "REST API", "Monitoring endpoint".
+/// A replica's response to `GET /patroni`. Source: Patroni 4's "REST API", "Monitoring endpoint".
 #[derive(Debug, Deserialize)]
-pub(crate) struct MemberState {
+pub(crate) struct ReplicaProgress {
     timeline: u32,
     xlog: LogPositions,
 }
@@ -19,8 +19,8 @@ struct LogPositions {
 }
 
 /// The timeline comes first: the log that a former primary wrote after its successor's promotion was never acknowledged.
-pub(crate) fn furthest(replicas: &BTreeMap<InstanceId, MemberState>) -> Option<&InstanceId> {
-    let progress = |state: &MemberState| {
+pub(crate) fn furthest(replicas: &BTreeMap<InstanceId, ReplicaProgress>) -> Option<&InstanceId> {
+    let progress = |state: &ReplicaProgress| {
         let received = state.xlog.received_location.unwrap_or(0);
         (state.timeline, received.max(state.xlog.replayed_location))
     };

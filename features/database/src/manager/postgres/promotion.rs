@@ -2,7 +2,7 @@
 
 use super::client::Leader;
 use super::patroni;
-use crate::decide::promotion::{MemberState, furthest};
+use crate::decide::promotion::{ReplicaProgress, furthest};
 use crate::decide::settings::Settings;
 use crate::manager::context::Manager;
 use crate::manager::error::ManagerError;
@@ -29,7 +29,7 @@ pub(in crate::manager) async fn run(manager: &Manager, settings: &Settings) -> R
     Ok(())
 }
 
-async fn running_replicas(manager: &Manager, settings: &Settings) -> BTreeMap<InstanceId, MemberState> {
+async fn running_replicas(manager: &Manager, settings: &Settings) -> BTreeMap<InstanceId, ReplicaProgress> {
     let requests = settings.members.iter().map(|(id, address)| async move {
         let response = patroni::get(manager, &patroni::url(settings, address, "/patroni")).await.ok()?;
         Some((id.clone(), serde_json::from_slice(&response.body).ok()?))
