@@ -568,6 +568,24 @@ fn lost_data_is_restored_after_the_removal_of_a_failed_node_but_not_after_a_stop
 }
 
 #[test]
+fn the_archive_of_a_database_is_restored_after_a_stop_but_not_after_a_drain() {
+    for (goal, is_restored) in [(None, true), (Some(NodeGoal::Drain), false)] {
+        let mut world = running(3, "backups: {}", "db-archive: {command: [v1], data: [wal], restore_lost_after: 10m}");
+        let database = serde_json::json!({"app": "shop", "engine": "postgres", "port": 15_000, "login": 1});
+        world.put(Record::Database(name("db"), serde_json::from_value(database).expect("a valid record")));
+        hours(&mut world, 1, 10);
+        let stopped = home(&world, "db-archive-0");
+        world.node_goal(stopped.as_str(), goal);
+        world.lose(stopped.as_str());
+        let left =
+            observed::Member { standing: Standing::Left, ..observed::Member::clone(&world.view.members[&stopped]) };
+        world.put(Record::Member(stopped, Box::new(left)));
+        assert_eq!(restore::due_restore(&world.view, world.now.after(MINUTE * 9)), None);
+        assert_eq!(restore::due_restore(&world.view, world.now.after(MINUTE * 10)).is_some(), is_restored);
+    }
+}
+
+#[test]
 fn a_restore_of_replicated_data_warns_and_is_not_advised_beside_a_primary() {
     let groups = "db: {command: [v1], size: 2, data: [tables], check: /up, primary: /primary}";
     let mut world = running(2, "backups: {}", groups);
