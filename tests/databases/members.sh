@@ -3,12 +3,22 @@
 # shellcheck source=tests/databases/lib.sh disable=SC2119
 . "$REPOSITORY/tests/databases/lib.sh"
 DATA=/var/lib/regrow-apps/shop/databases
+PATRONI=^/runtime/patroni/bin/python
 
 cache() { regrow db shell cache -- "$@" 2>/dev/null </dev/null; }
 crash_valkey() { # HOST COMMAND: it damages the file $log
     inside "$1" "log=\$(ls $DATA/shop-cache/appendonlydir/*.incr.aof); pkill -STOP valkey-server; $2; pkill -KILL valkey-server"
 }
 copiers() { regrow db shell --admin -- -At -c "select sync_state from pg_stat_replication where application_name = 'pg_basebackup' and state = 'streaming'" 2>/dev/null </dev/null; }
+signal_receivers() { # SIGNAL PRIMARY_HOST
+    local other
+    for other in 2 3 4; do [ $other = "$2" ] || inside $other "pkill -$1 -f '^postgres: .*walreceiver'"; done
+}
+remove_voters() { # PRIMARY_HOST
+    patiently has 'ANY 1 \(.*,.*\)' sql 'show synchronous_standby_names'
+    signal_receivers STOP "$1"
+    patiently has 'ANY 1 \(\*\)' sql 'show synchronous_standby_names'
+}
 
 start_mirror
 rent 2 3 4
@@ -75,18 +85,36 @@ exits 124 timeout 8 regrow db shell -- -c 'create table lonely ()' </dev/null
 for other in 2 3 4; do inside $other 'pkill -CONT pg_basebackup || true'; done
 wait $restore
 
-echo '--- the primary is lost while no replica counts for the quorum'
+echo '--- the primary is lost after a replica has confirmed a commit, and before Patroni counts it for the quorum'
 soon is_whole
 sql "create table notes as select 'kept' as text"
 has 'is the primary, or is starting' exits 1 regrow db promote --yes
 host=$(primary_host)
-signal_replicas STOP "$host"
-patiently has 'ANY 1 \(\*\)' sql 'show synchronous_standby_names'
+remove_voters "$host"
+sql 'update notes set text = upper(text)' &
+commit=$!
+soon has SyncRep regrow db shell --admin -- -c 'select wait_event from pg_stat_activity' </dev/null
+inside "$host" "pkill -STOP -f '$PATRONI'"
+signal_receivers CONT "$host"
+wait $commit
+unplug "$host"
+patiently has KEPT sql 'update notes set text = text returning text'
+has 'so a failover needs all replicas' exits '0|5' regrow logs db --since 5m --limit 10000
+plug "$host"
+inside "$host" "pkill -CONT -f '$PATRONI' || true"
+within 8 is_whole
+
+echo '--- the same while a replica does not respond'
+host=$(primary_host)
+silent=$(members 'map(select(.role == "replica"))[0].node[1:]')
+remove_voters "$host"
+inside "$silent" "pkill -STOP -f '$PATRONI'"
 unplug "$host"
 kill -KILL "$(<"../m$host.pid")"
-signal_replicas CONT "$host"
+signal_receivers CONT "$host"
 patiently has 'not the healthiest node' exits 5 regrow logs db --since 10s
 soon has 'read .regrow db promote --help' regrow db ls
 has 'add --yes' exits 3 regrow db promote </dev/null
 regrow db promote --yes
-soon has kept sql 'update notes set text = text returning text'
+inside "$silent" "pkill -CONT -f '$PATRONI' || true"
+patiently has KEPT sql 'update notes set text = text returning text'

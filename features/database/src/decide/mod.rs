@@ -6,6 +6,7 @@ pub(crate) mod history;
 pub(crate) mod keys;
 pub(crate) mod primary;
 pub(crate) mod promotion;
+pub(crate) mod quorum;
 pub(crate) mod report;
 pub(crate) mod restart;
 pub(crate) mod room;

@@ -3,7 +3,7 @@
 
 use super::client::{Leader, Server};
 use super::folders::MemberFolder;
-use super::{hang, patroni, pgbackrest, room, setup};
+use super::{hang, patroni, pgbackrest, quorum, room, setup};
 use crate::decide::history::{GenerationId, ServingPeriod};
 use crate::decide::primary::PrimaryRound;
 use crate::decide::report::PrimaryReport;
@@ -103,7 +103,10 @@ impl Duties {
                 }
                 pgbackrest::push_leftovers(period.id, &data).await
             }
-            Ok(Recovery { position, .. }) => self.watch_standstill(manager, settings, &server, &data, position).await,
+            Ok(Recovery { position, .. }) => {
+                self.watch_standstill(manager, settings, &server, &data, position).await?;
+                quorum::add_voters(manager, settings, period.id).await
+            }
             Err(_) => self.watch_standstill(manager, settings, &server, &data, None).await,
         }
     }

@@ -13,6 +13,7 @@ pub(super) mod operation;
 mod patroni;
 mod pgbackrest;
 pub(super) mod promotion;
+mod quorum;
 pub(super) mod restore;
 mod room;
 mod setup;

@@ -14,7 +14,6 @@ use http::HeaderValue;
 use http::header::{AUTHORIZATION, CONTENT_TYPE};
 use regrow_http::tls::Tls;
 use regrow_http::{Request, Response, Target, authority};
-use regrow_model::InstanceId;
 use regrow_model::spec::Engine;
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -97,12 +96,6 @@ pub(super) async fn configure(
 pub(super) async fn is_strict(manager: &Manager, settings: &Settings, id: GenerationId) -> Result<bool, ManagerError> {
     let stored: Option<Value> = manager.store.get(manager.store.keys.of_patroni(id, "config")).await?;
     Ok(settings.is_replicated() && stored.is_some_and(|config| config["synchronous_mode_strict"] == true))
-}
-
-/// The key `sync` with which a failover needs all other members. One of them has each commit of a strict primary.
-pub(super) fn cautious_quorum(primary: &InstanceId, settings: &Settings) -> Value {
-    let replicas = Vec::from_iter(settings.members.keys().filter(|member| *member != primary).map(ToString::to_string));
-    json!({"leader": primary, "quorum": replicas.len().saturating_sub(1), "sync_standby": replicas.join(",")})
 }
 
 pub(super) fn start() -> Result<Child, ManagerError> {
