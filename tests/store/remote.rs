@@ -9,6 +9,11 @@ use regrow_store::{CompactRequest, EventKind, PutRequest, Store, WatchItem, Watc
 use regrow_testing::needs;
 use serde_json::Value;
 use std::collections::BTreeSet;
+use std::io::{Read, Write};
+use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
 
 /// A group that needs nothing but a shell.
 const SLEEPERS: &str = "cluster: shop\ngroups:\n  idle:\n    size: 4\n    provider: process\n    command: [sleep, \"600\"]\n    port: PORTS\n";
@@ -223,6 +228,52 @@ fn an_agent_that_waits_for_its_store_says_so() {
     // Its folder is not one to restore a store into.
     let refused = cluster.fails(3, &["store", "restore", "backup.db"]);
     assert!(refused.contains("an agent uses the data folder"), "{refused}");
+}
+
+/// The store fails after the agent has taken its name, and before it has read the records.
+#[test]
+fn an_agent_that_loses_its_store_while_it_starts_waits_for_it() {
+    needs!("etcd");
+    let etcd = Etcd::start(1);
+    let is_broken = Arc::new(AtomicBool::new(true));
+    let relay = start_relay(etcd.urls().trim_start_matches("http://"), b"/regrow/desired/halt", is_broken.clone());
+    let mut cluster = Cluster::empty();
+    cluster.start(&["agent", "--node", "one", "--store", &format!("http://{relay}")]);
+    until("it says why it does not serve", || {
+        let output = cluster.run(&["status"]);
+        String::from_utf8_lossy(&output.stderr).contains("waits for the store").then_some(())
+    });
+    is_broken.store(false, Ordering::Relaxed);
+    cluster.until_status("it serves", |status| status["nodes"].as_array().is_some_and(|nodes| nodes.len() == 1));
+}
+
+/// Forwards connections to a server. While `is_broken`, it closes each one whose client sends `trigger`.
+fn start_relay(server: &str, trigger: &'static [u8], is_broken: Arc<AtomicBool>) -> SocketAddr {
+    let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
+    let address = listener.local_addr().expect("an address");
+    let server = server.to_owned();
+    thread::spawn(move || {
+        for mut client in listener.incoming().flatten() {
+            let Ok(mut upstream) = TcpStream::connect(&server) else { continue };
+            let mut responses = upstream.try_clone().expect("a copy");
+            let mut to_client = client.try_clone().expect("a copy");
+            thread::spawn(move || std::io::copy(&mut responses, &mut to_client));
+            let is_broken = is_broken.clone();
+            thread::spawn(move || {
+                let mut buffer = [0; 16_384];
+                while let Ok(length @ 1..) = client.read(&mut buffer) {
+                    let sent = &buffer[..length];
+                    let has_trigger = sent.windows(trigger.len()).any(|window| window == trigger);
+                    if has_trigger && is_broken.load(Ordering::Relaxed) || upstream.write_all(sent).is_err() {
+                        break;
+                    }
+                }
+                let _ = client.shutdown(Shutdown::Both);
+                let _ = upstream.shutdown(Shutdown::Both);
+            });
+        }
+    });
+    address
 }
 
 /// A second agent of a name that is alive is refused, and told what to do.

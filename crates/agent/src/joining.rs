@@ -72,16 +72,24 @@ pub(crate) async fn as_control_node(
     (records, switch): (&RecordStore, Switch),
     listeners: &Listeners,
 ) -> Result<Joined, Failure> {
-    let lead = take_place(&mut leadership, listeners).await?;
-    let moved = switch.changes();
-    records.recover().await.map_err(unavailable)?;
-    // Before the loop reads them: an agent that starts runs its instances again.
-    records.end_halt().await.map_err(unavailable)?;
-    records.end_leave(node).await.map_err(unavailable)?;
-    let (changes, revision, watch) = records.load().await.map_err(unavailable)?;
-    let mut overlay = StagedCommits::default();
-    let records = overlay.read(changes);
-    Ok(Joined { records, revision, lead, feeders: Some(StoreFeeders { leadership, switch, overlay, watch, moved }) })
+    loop {
+        let lead = take_place(&mut leadership, listeners).await?;
+        let moved = switch.changes();
+        let (changes, revision, watch) = match first_records(node, records).await {
+            Ok(loaded) => loaded,
+            // The lease can expire during an outage, so the agent takes its place again.
+            Err(error @ regrow_store::Error::Unavailable { .. }) => {
+                tracing::warn!("waiting for the store: {error}");
+                refuse_requests(listeners, &error).await;
+                continue;
+            }
+            Err(error) => return Err(unavailable(error)),
+        };
+        let mut overlay = StagedCommits::default();
+        let records = overlay.read(changes);
+        let feeders = StoreFeeders { leadership, switch, overlay, watch, moved };
+        return Ok(Joined { records, revision, lead, feeders: Some(feeders) });
+    }
 }
 
 /// Waits for the first snapshot of a control node.
@@ -131,8 +139,7 @@ async fn take_place(leadership: &mut Leadership, listeners: &Listeners) -> Resul
                     service_manager::notify(State::WaitingForStore { error: &error.to_string() });
                 }
                 told = true;
-                let why = format!("the agent is starting, and waits for the store: {error}");
-                listeners.refuse_for(STORE_PAUSE, why).await;
+                refuse_requests(listeners, &error).await;
             }
             Err(LeadershipError::Store(error)) => return Err(unavailable(error)),
             Err(LeadershipError::NameTaken(NameTaken(name))) if claims > 0 => {
@@ -145,4 +152,20 @@ async fn take_place(leadership: &mut Leadership, listeners: &Listeners) -> Resul
             Err(error @ LeadershipError::NameTaken(_)) => return Err(Failure::new(Code::Refused, error)),
         }
     }
+}
+
+async fn first_records(
+    node: &Name,
+    records: &RecordStore,
+) -> regrow_store::Result<(Vec<StoreChange>, Revision, Watch)> {
+    records.recover().await?;
+    // Before the loop reads them: an agent that starts runs its instances again.
+    records.end_halt().await?;
+    records.end_leave(node).await?;
+    records.load().await
+}
+
+/// Passes the pause before the next attempt.
+async fn refuse_requests(listeners: &Listeners, error: &regrow_store::Error) {
+    listeners.refuse_for(STORE_PAUSE, format!("the agent is starting, and waits for the store: {error}")).await;
 }
