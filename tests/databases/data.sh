@@ -96,11 +96,16 @@ sed -i 's/version: 99/version: 17/' regrow.yaml
 has 'regrow db upgrade' exits '1|2|3' regrow deploy
 serves 'Edda Finn Gus' 16
 
-echo '--- an upgrade is killed'
+echo '--- an upgrade waits for a replica, and is killed'
 regrow db upgrade --install 17
 soon is_whole
 host=$(primary_host)
+late=$(members 'map(select(.role == "replica"))[0].node[1:]')
+soon inside "$late" "pkill -STOP -f '^postgres: .*walreceiver'"
+patiently lacks 'ANY 1 \(.*,.*\)' sql 'show synchronous_standby_names'
+(patiently grep -qs 'Waiting until shop-db-. has caught up' ../upgrade.out && inside "$late" "pkill -CONT -f '^postgres: .*walreceiver'") &
 start_upgrade
+has 'Waiting until.*Stopping the database' cat ../upgrade.out
 inside "$host" "kill -KILL \$(pgrep -f '^/regrow database-manager upgrade')"
 exits '1|137' wait "$upgrade"
 serves 'Edda Finn Gus' 16

@@ -62,6 +62,10 @@ pub(crate) enum ManagerError {
     NoRoom { needed: u64 },
     #[error("{0} has not stopped; all instances must respond")]
     NotStopped(InstanceId),
+    #[error(
+        "the replica {0} does not follow the primary; see `regrow explain instance/{0}`, and try again when it does"
+    )]
+    NotStreaming(InstanceId),
     #[error("the primary has not shut down cleanly")]
     UncleanStop,
     #[error("its data has version {has} already; `regrow db undo` returns to the data from before an upgrade")]

@@ -11,10 +11,16 @@ use crate::manager::context::Manager;
 use crate::manager::error::ManagerError;
 use crate::manager::{program, runtime};
 use regrow_client::exit::say;
+use regrow_model::InstanceId;
 use regrow_model::spec::Engine;
 use std::path::Path;
+use std::time::Duration;
+use tokio::time::Instant;
 
 const UPDATE_EXTENSIONS: &str = "select format('alter extension %I update', extname) from pg_extension \\gexec";
+const STREAMING_REPLICAS: &str = "select application_name from pg_stat_replication where state = 'streaming'";
+const REPLICA_WAIT_MAX: Duration = Duration::from_secs(120);
+const REPLICA_POLL: Duration = Duration::from_secs(1);
 
 pub(in crate::manager) async fn run(manager: &Manager, settings: &Settings, version: u32) -> Result<(), ManagerError> {
     let fill = async |operation: &RunningOperation<'_>| prepare(manager, settings, operation, version).await;
@@ -32,6 +38,7 @@ async fn prepare(
         return Err(ManagerError::NoUpgrade { has: old.version });
     }
     initdb(version, &operation.data()).await?;
+    wait_for_replicas(manager, settings).await?;
     flush_if_possible(manager, settings).await;
 
     say("Stopping the database.");
@@ -68,6 +75,25 @@ async fn own_leader(manager: &Manager, settings: &Settings) -> Result<Leader, Ma
         Ok(leader)
     } else {
         Err(ManagerError::NotPrimary(manager.instance.clone()))
+    }
+}
+
+/// A replica that is stopped while it rewinds or copies loses its data. No failover would then be possible during the upgrade.
+async fn wait_for_replicas(manager: &Manager, settings: &Settings) -> Result<(), ManagerError> {
+    let deadline = Instant::now() + REPLICA_WAIT_MAX;
+    let mut announced = None;
+    loop {
+        let streaming = own_leader(manager, settings).await?.server.query(STREAMING_REPLICAS).await?;
+        let is_streaming = |member: &InstanceId| streaming.lines().any(|name| name == member.to_string());
+        let mut replicas = settings.members.keys().filter(|member| **member != manager.instance);
+        let Some(late) = replicas.find(|replica| !is_streaming(replica)) else { return Ok(()) };
+        if Instant::now() > deadline {
+            return Err(ManagerError::NotStreaming(late.clone()));
+        }
+        if announced.replace(late) != Some(late) {
+            say(format!("Waiting until {late} has caught up."));
+        }
+        tokio::time::sleep(REPLICA_POLL).await;
     }
 }
 
