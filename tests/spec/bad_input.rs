@@ -224,6 +224,8 @@ fn machines_get_json_and_streams_go_on() {
     let logs = cluster.ok(&["logs", "app-0", "--json"]);
     let mut logs = logs.lines().map(|line| serde_json::from_str::<Value>(line).expect("JSON"));
     assert!(logs.any(|line| line["line"] == "begun" && line["stream"] == "stdout" && line["ts"].is_string()));
+    // The last event of the start comes a second after the instances are healthy.
+    cluster.until_shown(&["events"], "is rolled out");
     let mut command = cluster.command(&["events", "--follow", "--json", "--last", "1"]);
     let mut stream = command.stdout(Stdio::piped()).spawn().expect("the binary runs");
     let mut lines = BufReader::new(stream.stdout.take().expect("a pipe")).lines();
