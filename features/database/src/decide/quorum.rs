@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct SyncKey {
+pub(crate) struct FailoverQuorum {
     leader: Option<InstanceId>,
     /// How many other voters must confirm that they are not ahead of a candidate.
     quorum: usize,
@@ -14,11 +14,14 @@ pub(crate) struct SyncKey {
     sync_standby: Option<String>,
 }
 
-impl SyncKey {
+impl FailoverQuorum {
     /// A failover then needs all other members. One of them has each commit of a strict primary.
-    pub(crate) fn cautious<'a>(primary: &InstanceId, members: impl IntoIterator<Item = &'a InstanceId>) -> SyncKey {
+    pub(crate) fn cautious<'a>(
+        primary: &InstanceId,
+        members: impl IntoIterator<Item = &'a InstanceId>,
+    ) -> FailoverQuorum {
         let replicas = Vec::from_iter(members.into_iter().filter(|member| *member != primary).map(ToString::to_string));
-        SyncKey {
+        FailoverQuorum {
             leader: Some(primary.clone()),
             quorum: replicas.len().saturating_sub(1),
             sync_standby: Some(replicas.join(",")),
@@ -28,12 +31,12 @@ impl SyncKey {
     /// The key to use after the loss of a strict primary. `None`: this one stays.
     ///
     /// A replica confirms commits some seconds before Patroni makes it a voter. Without any voter, none could take over.
-    pub(crate) fn after_loss(&self, members: &BTreeSet<InstanceId>, size: u32) -> Option<SyncKey> {
+    pub(crate) fn after_loss(&self, members: &BTreeSet<InstanceId>, size: u32) -> Option<FailoverQuorum> {
         let primary = self.leader.as_ref().filter(|leader| members.contains(leader))?;
         let has_voters = self.sync_standby.as_ref().is_some_and(|voters| !voters.is_empty());
         // A missing member may be the one that has confirmed the last commits.
         let is_complete = members.len() == size as usize;
-        (!has_voters && is_complete).then(|| SyncKey::cautious(primary, members))
+        (!has_voters && is_complete).then(|| FailoverQuorum::cautious(primary, members))
     }
 }
 
@@ -43,7 +46,7 @@ mod tests {
     use serde_json::{Value, json};
 
     fn after_loss(key: Value, members: &[&str]) -> Value {
-        let key: SyncKey = serde_json::from_value(key).expect("a valid key");
+        let key: FailoverQuorum = serde_json::from_value(key).expect("a valid key");
         let members = members.iter().map(|member| member.parse().expect("an instance")).collect();
         json!(key.after_loss(&members, 3))
     }

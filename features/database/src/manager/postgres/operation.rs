@@ -7,7 +7,7 @@ use super::client::Leader;
 use super::folders::{MemberFolder, remove_folder, until_full};
 use super::{patroni, room};
 use crate::decide::history::{GenerationId, History, Operation, OperationStage, ServingPeriod};
-use crate::decide::quorum::SyncKey;
+use crate::decide::quorum::FailoverQuorum;
 use crate::decide::settings::{Archive, Settings};
 use crate::manager::context::Manager;
 use crate::manager::error::{ManagerError, cannot};
@@ -201,7 +201,7 @@ impl<'a> RunningOperation<'a> {
             return Ok(());
         }
         let keys = &self.manager.store.keys;
-        let quorum = SyncKey::cautious(&self.manager.instance, self.settings.members.keys());
+        let quorum = FailoverQuorum::cautious(&self.manager.instance, self.settings.members.keys());
         let changes = vec![
             Op::Put(put(keys.of_patroni(id, "sync"), &quorum)),
             Op::DeleteRange(DeleteRangeRequest::key(keys.of_patroni(id, "failsafe"))),

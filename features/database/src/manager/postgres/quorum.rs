@@ -2,7 +2,7 @@
 
 use super::patroni;
 use crate::decide::history::GenerationId;
-use crate::decide::quorum::SyncKey;
+use crate::decide::quorum::FailoverQuorum;
 use crate::decide::settings::Settings;
 use crate::manager::context::Manager;
 use crate::manager::error::ManagerError;
@@ -16,7 +16,7 @@ pub(super) async fn add_voters(manager: &Manager, settings: &Settings, id: Gener
     let store = &manager.store;
     let key = store.keys.of_patroni(id, "sync");
     let Some(text) = store.text(key.clone()).await? else { return Ok(()) };
-    let stored: SyncKey =
+    let stored: FailoverQuorum =
         serde_json::from_str(&text).map_err(|error| ManagerError::Unreadable { key: key.clone(), error })?;
     let members = settings.members.keys().cloned().collect();
     let Some(cautious) = stored.after_loss(&members, settings.size) else { return Ok(()) };
