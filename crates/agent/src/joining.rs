@@ -65,6 +65,25 @@ impl StoreFeeders {
     }
 }
 
+/// The time in which a control node that starts cannot use the store.
+struct StoreWait<'a> {
+    listeners: &'a Listeners,
+    is_announced: bool,
+}
+
+impl StoreWait<'_> {
+    /// Refuses requests until the next attempt. Only the first error goes to the log and to the service manager.
+    async fn pause(&mut self, error: &regrow_store::Error) {
+        if !self.is_announced {
+            tracing::warn!("waiting for the store: {error}");
+            service_manager::notify(State::WaitingForStore { error: &error.to_string() });
+            self.is_announced = true;
+        }
+        let reason = format!("the agent is starting, and waits for the store: {error}");
+        self.listeners.refuse_for(STORE_PAUSE, reason).await;
+    }
+}
+
 /// Waits for the store, and reads all records.
 pub(crate) async fn as_control_node(
     node: &Name,
@@ -72,15 +91,15 @@ pub(crate) async fn as_control_node(
     (records, switch): (&RecordStore, Switch),
     listeners: &Listeners,
 ) -> Result<Joined, Failure> {
+    let mut wait = StoreWait { listeners, is_announced: false };
     loop {
-        let lead = take_place(&mut leadership, listeners).await?;
+        let lead = take_place(&mut leadership, &mut wait).await?;
         let moved = switch.changes();
         let (changes, revision, watch) = match first_records(node, records).await {
             Ok(loaded) => loaded,
             // The lease can expire during an outage, so the agent takes its place again.
             Err(error @ regrow_store::Error::Unavailable { .. }) => {
-                tracing::warn!("waiting for the store: {error}");
-                refuse_requests(listeners, &error).await;
+                wait.pause(&error).await;
                 continue;
             }
             Err(error) => return Err(unavailable(error)),
@@ -125,22 +144,14 @@ pub(crate) async fn as_worker(
 
 /// Takes the node's name as soon as the store answers. A lease of an earlier agent on that name, as in a store that was restored,
 /// ends soon.
-async fn take_place(leadership: &mut Leadership, listeners: &Listeners) -> Result<Option<Revision>, Failure> {
-    let mut told = false;
+async fn take_place(leadership: &mut Leadership, wait: &mut StoreWait<'_>) -> Result<Option<Revision>, Failure> {
     let mut claims = CLAIM_TRIES;
     loop {
         match leadership.begin().await {
             Ok(lead) => return Ok(lead),
             Err(LeadershipError::Store(
                 error @ (regrow_store::Error::Unavailable { .. } | regrow_store::Error::QuotaExceeded),
-            )) => {
-                if !told {
-                    tracing::warn!("waiting for the store: {error}");
-                    service_manager::notify(State::WaitingForStore { error: &error.to_string() });
-                }
-                told = true;
-                refuse_requests(listeners, &error).await;
-            }
+            )) => wait.pause(&error).await,
             Err(LeadershipError::Store(error)) => return Err(unavailable(error)),
             Err(LeadershipError::NameTaken(NameTaken(name))) if claims > 0 => {
                 if claims == CLAIM_TRIES {
@@ -163,9 +174,4 @@ async fn first_records(
     records.end_halt().await?;
     records.end_leave(node).await?;
     records.load().await
-}
-
-/// Passes the pause before the next attempt.
-async fn refuse_requests(listeners: &Listeners, error: &regrow_store::Error) {
-    listeners.refuse_for(STORE_PAUSE, format!("the agent is starting, and waits for the store: {error}")).await;
 }
