@@ -70,6 +70,8 @@ pub(crate) enum DumpError {
     Compressed(&'static str),
     #[error("the dump is in UTF-16: PowerShell's `>` converts and damages it, so make it with `pg_dump --file`")]
     Utf16,
+    #[error("the dump's lines end with carriage returns alone: convert it with `tr '\\r' '\\n'` first")]
+    CarriageReturns,
 }
 
 impl DumpFormat {
@@ -80,6 +82,8 @@ impl DumpFormat {
     pub(crate) fn of(head: &[u8]) -> Result<DumpFormat, DumpError> {
         const TAR_MARK_AT: usize = 257;
         let is_tar = head.get(TAR_MARK_AT..).is_some_and(|rest| rest.starts_with(b"ustar"));
+        // A line feed can follow the head's last byte.
+        let has_only_carriage_returns = head.trim_ascii_end().contains(&b'\r') && !head.contains(&b'\n');
         if head.is_empty() {
             Err(DumpError::Empty)
         } else if head.starts_with(b"PGDMP") || is_tar {
@@ -90,6 +94,8 @@ impl DumpFormat {
             Err(DumpError::Compressed(program))
         } else if UTF_16_MARKS.iter().any(|mark| head.starts_with(mark)) {
             Err(DumpError::Utf16)
+        } else if has_only_carriage_returns {
+            Err(DumpError::CarriageReturns)
         } else {
             Ok(DumpFormat::Sql)
         }
@@ -210,6 +216,8 @@ mod tests {
             (b"\x1f\x8b\x08", Ok(DumpFormat::Gzip)),
             (b"\xef\xbb\xbf--\r\n", Ok(DumpFormat::Sql)),
             (b"\xff\xfeP\0G\0", Err(DumpError::Utf16)),
+            (b"--\r-- PostgreSQL database dump\r", Err(DumpError::CarriageReturns)),
+            (b"-- the first line fills the head\r", Ok(DumpFormat::Sql)),
             (b"PK\x03\x04", Err(DumpError::Compressed("unzip"))),
             (b"", Err(DumpError::Empty)),
         ] {
