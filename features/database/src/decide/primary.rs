@@ -28,6 +28,8 @@ pub(crate) struct PrimaryRound {
     pub(crate) unarchived_bytes_max: Option<u64>,
     /// It has written no report since its promotion.
     pub(crate) is_first: bool,
+    /// Patroni counts a replica for the quorum, so that replica has all earlier commits.
+    pub(crate) has_voters: bool,
     pub(crate) setup_error: Option<String>,
 }
 
@@ -35,7 +37,7 @@ impl PrimaryRound {
     /// Whether commits are to wait for a replica. A single instance that grows must not refuse them while its first replica
     /// copies the data, and a primary that has lost its replicas must.
     pub(crate) fn is_strict(&self, is_replicated: bool, was_strict: bool) -> bool {
-        is_replicated && (was_strict || !self.replica_lags().is_empty())
+        is_replicated && (was_strict || self.has_voters)
     }
 
     pub(crate) fn report(&self, earlier: &PrimaryReport, now: Time) -> PrimaryReport {
@@ -72,7 +74,8 @@ mod tests {
     use super::*;
 
     fn round(figures: Figures) -> PrimaryRound {
-        PrimaryRound { figures, unarchived_bytes_max: Some(10 * SEGMENT_BYTES), is_first: false, setup_error: None }
+        let unarchived_bytes_max = Some(10 * SEGMENT_BYTES);
+        PrimaryRound { figures, unarchived_bytes_max, is_first: false, has_voters: false, setup_error: None }
     }
 
     fn with_client(name: &str) -> PrimaryRound {
@@ -80,11 +83,18 @@ mod tests {
     }
 
     #[test]
-    fn commits_wait_from_the_first_replica_on() {
-        assert!(!with_client("pg_basebackup").is_strict(true, false));
-        assert!(with_client("db-1").is_strict(true, false));
+    fn commits_wait_from_the_first_voter_on() {
+        let with_voter = PrimaryRound { has_voters: true, ..with_client("db-1") };
+        assert!(!with_client("db-1").is_strict(true, false));
+        assert!(with_voter.is_strict(true, false));
         assert!(round(Figures::default()).is_strict(true, true));
-        assert!(!with_client("db-1").is_strict(false, true));
+        assert!(!with_voter.is_strict(false, true));
+    }
+
+    #[test]
+    fn only_members_have_a_lag() {
+        let lags = |name| with_client(name).report(&PrimaryReport::default(), Time(1)).lag_bytes.len();
+        assert_eq!([lags("db-1"), lags("pg_basebackup")], [1, 0]);
     }
 
     #[test]

@@ -28,15 +28,18 @@ impl FailoverQuorum {
         }
     }
 
+    pub(crate) fn has_voters(&self) -> bool {
+        self.sync_standby.as_ref().is_some_and(|voters| !voters.is_empty())
+    }
+
     /// The key to use after the loss of a strict primary. `None`: this one stays.
     ///
     /// A replica confirms commits some seconds before Patroni makes it a voter. Without any voter, none could take over.
     pub(crate) fn after_loss(&self, members: &BTreeSet<InstanceId>, size: u32) -> Option<FailoverQuorum> {
         let primary = self.leader.as_ref().filter(|leader| members.contains(leader))?;
-        let has_voters = self.sync_standby.as_ref().is_some_and(|voters| !voters.is_empty());
         // A missing member may be the one that has confirmed the last commits.
         let is_complete = members.len() == size as usize;
-        (!has_voters && is_complete).then(|| FailoverQuorum::cautious(primary, members))
+        (!self.has_voters() && is_complete).then(|| FailoverQuorum::cautious(primary, members))
     }
 }
 

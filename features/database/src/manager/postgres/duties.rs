@@ -6,6 +6,7 @@ use super::folders::MemberFolder;
 use super::{hang, patroni, pgbackrest, quorum, room, setup};
 use crate::decide::history::{GenerationId, ServingPeriod};
 use crate::decide::primary::PrimaryRound;
+use crate::decide::quorum::FailoverQuorum;
 use crate::decide::report::PrimaryReport;
 use crate::decide::settings::{Archive, Settings};
 use crate::decide::standstill::Standstill;
@@ -121,10 +122,12 @@ impl Duties {
         let store = &manager.store;
         let setup_error = self.set_up(manager, settings, id, server).await.err().map(|error| error.to_string());
         let unarchived_bytes_max = manager.node_size(settings)?.unarchived_max() << 20;
+        let quorum: Option<FailoverQuorum> = store.get(store.keys.of_patroni(id, "sync")).await?;
         let round = PrimaryRound {
             figures: server.query_json(&figures_query()).await?,
             unarchived_bytes_max: (settings.archive != Archive::None).then_some(unarchived_bytes_max),
             is_first: !self.has_reported,
+            has_voters: quorum.is_some_and(|quorum| quorum.has_voters()),
             setup_error,
         };
 
