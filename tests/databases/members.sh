@@ -50,6 +50,8 @@ host=$(members '.[0].node[1:]' db-archive)
 [ "$(primary_host)" = "$host" ] || regrow db switchover --to "$(members ".[] | select(.node == \"n$host\").id")"
 soon is_whole
 soon database '.newest_backup'
+sql "insert into notes values ('first')"
+segment=$(regrow db shell --admin -- -Atc 'select pg_walfile_name(pg_switch_wal())' </dev/null)
 sql "insert into notes values ('before')"
 regrow node drain "n$host" --wait 3m
 soon sql "insert into notes values ('during')"
@@ -58,6 +60,16 @@ regrow node ready "n$host"
 patiently is_whole
 soon is '' inside "$host" "find $DATA/shop-db -name '*.ready'"
 soon has 'before.during' regrow db export --at "$moment" -- --format plain
+
+echo '--- two members have another version of a segment of the ended timeline than the archive'
+for other in "$host" "$(primary_host)"; do
+    inside "$other" "cd $DATA/shop-db/generation-*/pg_wal && printf other | dd of=$segment bs=1 seek=16777000 conv=notrunc status=none &&
+        cd archive_status && rm -f $segment.done && touch new && chown --reference=. new && mv new $segment.ready"
+done
+sql "insert into notes values ('behind')"
+soon has behind regrow db export --at "$(date -u +%FT%T.%3NZ)" -- --format plain
+soon is '' inside "$host" "find $DATA/shop-db -name '*.ready'"
+has "the timeline of $segment has ended" regrow logs db --since 5m --limit 10000
 
 echo "--- the superuser's password is changed by hand"
 regrow db shell --admin -- -c "alter role current_user password 'mine'" </dev/null

@@ -18,6 +18,7 @@ use tokio::process::{Child, Command};
 
 pub(super) const CONFIG_VARIABLE: &str = "PGBACKREST_CONFIG";
 pub(super) const CONFIG: &str = "/run/postgresql/pgbackrest.conf";
+const PUSH_SCRIPT: &str = "/run/postgresql/push.sh";
 
 /// Source: pgBackRest's `info --output=json`.
 #[derive(Deserialize)]
@@ -76,6 +77,7 @@ pub(super) fn configure_member(manager: &Manager, settings: &Settings) -> Result
     };
     let mut options = remote_options("repo1", host, ports.archive);
     options.push(format!("archive-push-queue-max={queue_max}MiB"));
+    update_private(PUSH_SCRIPT.as_ref(), include_str!("push.sh"))?;
     configure(manager, ports.backup, &options)
 }
 
@@ -95,7 +97,7 @@ pub(super) fn start_server() -> Result<Child, ManagerError> {
 pub(super) fn archive_command(settings: &Settings, id: GenerationId) -> String {
     let data = regrow_text::shell::word(&members_data(settings, id)).replace('%', "%%");
     // A primary that shuts down waits for this command.
-    format!("{PGBACKREST} --config={CONFIG} --stanza={id} --pg1-path={data} --io-timeout=10 archive-push %p")
+    format!("sh {PUSH_SCRIPT} %p {PGBACKREST} --config={CONFIG} --stanza={id} --pg1-path={data} --io-timeout=10")
 }
 
 /// Sends the segments that a former primary has left. PostgreSQL archives nothing while it is a replica, and its successor takes
@@ -106,9 +108,10 @@ pub(super) async fn push_leftovers(id: GenerationId, data: &Path) -> Result<(), 
     let entries = std::fs::read_dir(&statuses).map_err(cannot("read", &statuses))?;
     let names = BTreeSet::from_iter(entries.flatten().filter_map(|entry| entry.file_name().into_string().ok()));
     for segment in names.iter().filter_map(|name| name.strip_suffix(".ready")) {
-        let mut push = in_stanza(id);
-        push.arg(format!("--pg1-path={}", data.display())).arg("--io-timeout=10");
-        program::output(push.arg("archive-push").arg(log.join(segment))).await?;
+        let mut push = program::command("sh");
+        push.arg(PUSH_SCRIPT).arg(log.join(segment)).arg(PGBACKREST).env(CONFIG_VARIABLE, CONFIG);
+        push.arg(format!("--stanza={id}")).arg(format!("--pg1-path={}", data.display())).arg("--io-timeout=10");
+        program::output(&mut push).await?;
         let [ready, done] = ["ready", "done"].map(|status| statuses.join(format!("{segment}.{status}")));
         std::fs::rename(&ready, done).map_err(cannot("rename", &ready))?;
     }
