@@ -14,6 +14,13 @@ signal_receivers() { # SIGNAL PRIMARY_HOST
     local other
     for other in 2 3 4; do [ $other = "$2" ] || inside $other "pkill -$1 -f '^postgres: .*walreceiver'"; done
 }
+# The copy of the files waits, while the stream of the log beside it goes on. Patroni repeats a copy that began before the promotion.
+hold_copies() { # HOST
+    # shellcheck disable=SC2016 # the machine expands it
+    local loop='while [ -e /run/hold ]; do [ $(pgrep -c pg_basebackup) != 2 ] || pkill -STOP -o pg_basebackup; sleep 0.01; done'
+    inside "$1" "touch /run/hold && setsid -f flock /run/hold sh -c '$loop' </dev/null &>/dev/null"
+}
+release_copies() { inside "$1" 'exec 3</run/hold && rm /run/hold && flock 3 && pkill -CONT pg_basebackup'; } # HOST
 remove_voters() { # PRIMARY_HOST
     patiently has 'ANY 1 \(.*,.*\)' sql 'show synchronous_standby_names'
     signal_receivers STOP "$1"
@@ -86,15 +93,11 @@ echo '--- a member that still copies the data confirms no commit'
 host=$(primary_host)
 regrow db restore --empty --yes &
 restore=$!
-# The copy of the files waits, while the stream of the log beside it goes on.
-# shellcheck disable=SC2016 # the machine expands it
-hold_copy() { inside "$1" 'timeout 120 sh -c "until [ \$(pgrep -c pg_basebackup) = 2 ]; do sleep 0.01; done" && pkill -STOP -o pg_basebackup'; }
-holders=()
-for other in 2 3 4; do [ $other = "$host" ] || { hold_copy $other & holders+=($!); }; done
-wait "${holders[@]}"
+for other in 2 3 4; do [ $other = "$host" ] || hold_copies $other; done
+for other in 2 3 4; do [ $other = "$host" ] || patiently inside $other 'pgrep --runstates T pg_basebackup'; done
 soon has async copiers
 exits 124 timeout 8 regrow db shell -- -c 'create table lonely ()' </dev/null
-for other in 2 3 4; do inside $other 'pkill -CONT pg_basebackup || true'; done
+for other in 2 3 4; do [ $other = "$host" ] || release_copies $other; done
 wait $restore
 
 echo '--- the primary is lost after a replica has confirmed a commit, and before Patroni counts it for the quorum'
@@ -129,4 +132,4 @@ soon has 'read .regrow db promote --help' regrow db ls
 has 'add --yes' exits 3 regrow db promote </dev/null
 regrow db promote --yes
 inside "$silent" "pkill -CONT -f '$PATRONI' || true"
-patiently has KEPT sql 'update notes set text = text returning text'
+soon has KEPT sql 'update notes set text = text returning text'
