@@ -4,6 +4,8 @@
 . "$REPOSITORY/tests/databases/lib.sh"
 DATA=/var/lib/regrow-apps/shop/databases
 PATRONI=^/runtime/patroni/bin/python
+# The cache has the first four ports.
+PATRONI_PORT=15437
 
 cache() { regrow db shell cache -- "$@" 2>/dev/null </dev/null; }
 crash_valkey() { # HOST COMMAND: it damages the file $log
@@ -21,6 +23,7 @@ hold_copies() { # HOST
     inside "$1" "touch /run/hold && setsid -f flock /run/hold sh -c '$loop' </dev/null &>/dev/null"
 }
 release_copies() { inside "$1" 'exec 3</run/hold && rm /run/hold && flock 3 && pkill -CONT pg_basebackup'; } # HOST
+is_voter() { on "$1" curl -fs "http://$(on "$1" ss -Hltn "sport = $PATRONI_PORT" | awk '{print $4}')/quorum"; } # HOST
 remove_voters() { # PRIMARY_HOST
     patiently has 'ANY 1 \(.*,.*\)' sql 'show synchronous_standby_names'
     signal_receivers STOP "$1"
@@ -78,6 +81,22 @@ soon has behind regrow db export --at "$(date -u +%FT%T.%3NZ)" -- --format plain
 soon is '' inside "$host" "find $DATA/shop-db -name '*.ready'"
 has "the timeline of $segment has ended" regrow logs db --since 5m --limit 10000
 
+echo '--- a former primary rewinds from a primary whose machine then hangs'
+host=$(primary_host)
+inside "$host" "setsid -f timeout 180 sh -c 'until pkill -STOP -f \"[p]g_rewind -D\"; do sleep 0.01; done' </dev/null &>/dev/null"
+unplug "$host"
+patiently has "^[^$host]$" primary_host
+source=$(primary_host)
+soon is_voter $((2 + 3 + 4 - host - source))
+plug "$host"
+patiently inside "$host" 'pgrep --runstates T pg_rewind'
+signal_all STOP "$source"
+inside "$host" 'pkill -CONT pg_rewind'
+patiently timeout 20 regrow db shell -- -c "insert into notes values ('rewound')" </dev/null
+signal_all CONT "$source"
+patiently has 'so pg_rewind from it was killed' regrow logs db --since 10m --limit 10000
+within 8 is_whole
+
 echo "--- the superuser's password is changed by hand"
 regrow db shell --admin -- -c "alter role current_user password 'mine'" </dev/null
 soon regrow db shell --admin -- -c 'select 1'
@@ -96,6 +115,8 @@ restore=$!
 for other in 2 3 4; do [ $other = "$host" ] || hold_copies $other; done
 for other in 2 3 4; do [ $other = "$host" ] || patiently inside $other 'pgrep --runstates T pg_basebackup'; done
 soon has async copiers
+# They would notice within a minute that the primary has lost power.
+for other in 2 3 4; do [ $other = "$host" ] || soon inside $other "ss -Htnop | grep 'pg_basebackup.*keepalive,[0-9]*sec'"; done
 exits 124 timeout 8 regrow db shell -- -c 'create table lonely ()' </dev/null
 for other in 2 3 4; do [ $other = "$host" ] || release_copies $other; done
 wait $restore

@@ -13,5 +13,6 @@ pub(crate) mod room;
 pub(crate) mod schedule;
 pub(crate) mod settings;
 pub(crate) mod standstill;
+pub(crate) mod transfer;
 pub(crate) mod tuning;
 pub(crate) mod upkeep;

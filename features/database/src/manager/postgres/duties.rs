@@ -3,6 +3,7 @@
 
 use super::client::{Leader, Server};
 use super::folders::MemberFolder;
+use super::transfer::Transfers;
 use super::{hang, patroni, pgbackrest, quorum, room, setup};
 use crate::decide::history::{GenerationId, ServingPeriod};
 use crate::decide::primary::PrimaryRound;
@@ -13,6 +14,7 @@ use crate::decide::standstill::Standstill;
 use crate::manager::context::{Manager, ProblemLog};
 use crate::manager::error::ManagerError;
 use regrow_client::exit::say;
+use regrow_model::InstanceId;
 use regrow_model::database::APP_ROLE;
 use regrow_node::clock::now;
 use serde::Deserialize;
@@ -185,7 +187,13 @@ impl Duties {
             self.standstill = None;
             return Ok(());
         }
-        standstill.observe(has_other_primary(manager, settings).await, now);
+        // In this order, a transfer from a primary that has just taken over is not taken for an outdated one.
+        let transfers = Transfers::running();
+        let primary = other_primary(manager, settings).await;
+        if let Some(primary) = &primary {
+            transfers.kill_outdated(settings, primary);
+        }
+        standstill.observe(primary.is_some(), now);
         if !standstill.needs_new_copy(now) {
             return Ok(());
         }
@@ -204,9 +212,10 @@ fn uptime() -> Duration {
     START.elapsed()
 }
 
-async fn has_other_primary(manager: &Manager, settings: &Settings) -> bool {
-    let Ok(leader) = Leader::find(manager, settings).await else { return false };
-    leader.instance != manager.instance && leader.is_promoted().await
+async fn other_primary(manager: &Manager, settings: &Settings) -> Option<InstanceId> {
+    let leader = Leader::find(manager, settings).await.ok()?;
+    let is_other_primary = leader.instance != manager.instance && leader.is_promoted().await;
+    is_other_primary.then_some(leader.instance)
 }
 
 fn figures_query() -> String {

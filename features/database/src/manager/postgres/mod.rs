@@ -19,6 +19,7 @@ mod room;
 mod setup;
 mod standalone;
 pub(super) mod switchover;
+mod transfer;
 pub(super) mod upgrade;
 
 /// It is not called `postgres`, so that an import can treat that name like any other role.

@@ -21,6 +21,10 @@ use tokio::process::Child;
 
 const CONFIG: &str = "/run/postgresql/patroni.yml";
 const BASE_CONFIG: &str = "/run/postgresql/base.conf";
+const SERVICE_FILE: &str = "/run/postgresql/service.conf";
+/// libpq's defaults for all that Patroni starts. With the kernel's, a pg_rewind or a pg_basebackup would wait two hours for a
+/// primary that has lost power.
+const SERVICE: &str = "[member]\nkeepalives_idle=30\nkeepalives_interval=10\nkeepalives_count=3\n";
 const API_USER: &str = "regrow";
 const RESPONSE_BYTES_MAX: usize = 4_096;
 const READ_TIME_MAX: Duration = Duration::from_secs(10);
@@ -99,8 +103,12 @@ pub(super) async fn is_strict(manager: &Manager, settings: &Settings, id: Genera
 }
 
 pub(super) fn start() -> Result<Child, ManagerError> {
+    update_private(SERVICE_FILE.as_ref(), SERVICE)?;
+    let mut patroni = program::command(runtime::PATRONI);
+    patroni.env("PGSERVICEFILE", SERVICE_FILE).env("PGSERVICE", "member");
     // Patroni's threads would each get memory of their own.
-    program::start(program::command(runtime::PATRONI).arg(CONFIG).env("MALLOC_ARENA_MAX", "1"))
+    patroni.env("MALLOC_ARENA_MAX", "1");
+    program::start(patroni.arg(CONFIG))
 }
 
 /// The key `config`, which all members share. `is_strict`: no commit is acknowledged before a replica has it.
