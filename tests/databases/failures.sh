@@ -32,9 +32,15 @@ judge() {
     python3 "$REPOSITORY/tests/databases/judge.py" "$TOP/stored" "$TOP/acknowledged"
 }
 
+# A machine that returns has its earlier health for some seconds, so the primary is asked too.
+has_both_replicas() {
+    local streaming="select count(*) from pg_stat_replication where state = 'streaming' and application_name like 'shop-db-%'"
+    is_whole && [ "$(regrow db shell --admin -- -Atc "$streaming" 2>/dev/null </dev/null)" = 2 ]
+}
+
 recovers() {
     writes_again
-    within 8 is_whole
+    within 8 has_both_replicas
     patiently lacks 'store member|failed for' regrow status
 }
 
