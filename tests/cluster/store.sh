@@ -1,6 +1,7 @@
 #!/bin/bash
 # A member of the store is replaced on request. After two of three machines are lost for good, the last one goes on with all
-# that was written, and the store gets three members again when nodes are added. Then it moves back to one node.
+# that was written, and the store gets three members again when nodes are added. While all leases have expired, a request for a
+# join token is told to try again. Then the store moves back to one node.
 # shellcheck source=tests/cluster/lib.sh
 . "$REPOSITORY/tests/cluster/lib.sh"
 
@@ -35,6 +36,15 @@ is hello at 5 kv get greeting
 for host in 1 4 5; do is final-write regrow kv get last --store https://10.77.0.$host:2389; done
 # The new members have the database, and not a replay of the log.
 for host in 4 5; do ls n$host/etcd/data-*/member/snap/*.snap; done
+
+etcd_at_1() { ETCDCTL_API=3 etcdctl --endpoints 10.77.0.1:2389 --cacert n1/keys/ca.pem --cert n1/keys/node.pem --key n1/keys/node.key "$@"; }
+token_without_leases() {
+    for lease in $(etcd_at_1 lease list | tail -n +2); do etcd_at_1 lease revoke "$lease"; done
+    regrow node token
+}
+soon has 'has not registered again yet' exits 5 token_without_leases
+soon regrow node token
+soon has '"can_lose": *1' regrow store status --json
 
 regrow store move --to hosted
 soon is hello at 5 kv get greeting

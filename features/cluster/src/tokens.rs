@@ -85,7 +85,12 @@ pub(crate) async fn write(mut key: JsonKey, record: &JoinToken) -> Result<(), Ag
 
 /// A new token for one machine. Old records are deleted on this occasion.
 async fn generate(agent: &Agent, id: &Name, lifetime: Duration) -> Result<(Secret, JoinToken), AgentError> {
-    let urls = agents::lasting(agent).await?;
+    let seen = agent.inspect(|it| (agents::lasting_in(it.view()), it.view().nodes.contains_key(it.node())));
+    let (urls, is_registered) = seen.await?;
+    // All leases can expire while the store stalls, as it does when a member that was lost is removed.
+    if urls.is_empty() && !is_registered {
+        return Err(unavailable("this agent's lease in the store has expired, and it has not registered again yet"));
+    }
     let agents = urls.iter().filter_map(|(_, urls)| urls.http.strip_prefix("https://"));
     let agents: Vec<String> = agents.take(AGENTS_NAMED).map(str::to_owned).collect();
     if agents.is_empty() {

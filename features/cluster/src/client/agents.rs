@@ -9,7 +9,7 @@ use regrow_api::AgentError;
 use regrow_client::context::{AgentUrls, CLUSTER_INFO, ClusterInfo};
 use regrow_client::exit::Code;
 use regrow_client::keys::{CA_KEY, Folder};
-use regrow_model::Name;
+use regrow_model::{Name, View};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::time::Duration;
@@ -22,18 +22,19 @@ const ANSWER_MAX: Duration = Duration::from_secs(8);
 
 /// The agents that are most likely to stay, and to have keys.
 pub(crate) async fn lasting(agent: &Agent) -> Result<Vec<(Name, AgentUrls)>, AgentError> {
-    let listed = agent.inspect(|it| {
-        let urls = holders::by_permanence(it.view()).into_iter().filter_map(|name| {
-            let node = &it.view().nodes[name];
-            let http = node.http.clone().filter(|url| url.starts_with("https://"))?;
-            Some((name.clone(), AgentUrls { http, etcd: node.etcd.first().cloned() }))
-        });
-        urls.take(ASKED_MAX).collect()
-    });
-    listed.await
+    agent.inspect(|it| lasting_in(it.view())).await
 }
 
-/// The same without this one.
+pub(crate) fn lasting_in(view: &View) -> Vec<(Name, AgentUrls)> {
+    let urls = holders::by_permanence(view).into_iter().filter_map(|name| {
+        let node = &view.nodes[name];
+        let http = node.http.clone().filter(|url| url.starts_with("https://"))?;
+        Some((name.clone(), AgentUrls { http, etcd: node.etcd.first().cloned() }))
+    });
+    urls.take(ASKED_MAX).collect()
+}
+
+/// The lasting ones without this one.
 pub(crate) async fn others(agent: &Agent) -> Result<Vec<(Name, String)>, AgentError> {
     let others = lasting(agent).await?.into_iter().filter(|(node, _)| *node != agent.node);
     Ok(others.map(|(node, urls)| (node, urls.http)).collect())
