@@ -26,6 +26,10 @@ class Handler(BaseHTTPRequestHandler):
         name = f"{os.environ['INSTANCE']} {os.environ.get('VERSION', '')}"
         body = f"{name} {self.path} from port {self.client_address[1]}\n{self.headers}".encode()
         self.send_response(500 if is_stranger or self.path.startswith("/error") else 200)
+        if self.path.startswith("/cookies/"):
+            count, size = map(int, self.path.split("/")[2:])
+            for number in range(count):
+                self.send_header("set-cookie", f"c{number}={'x' * size}")
         self.send_header("content-length", str(len(body)))
         self.end_headers()
         self.wfile.write(body)

@@ -48,6 +48,14 @@ is crash cat calls
 has api-0 get http://any:81
 exits '52|56' on 2 curl -s 10.77.0.1:81
 
+echo "--- large and many headers"
+for version in --http1.1 --http2; do
+    is 200 code $version https://shop.test/cookies/7/4000
+    is 200 code $version https://shop.test/cookies/450/1
+    is 200 code $version https://shop.test -H "Cookie: $(printf 'c%d=%04000d; ' {1..7}{,})" -d a
+done
+rm posts
+
 echo "--- who gets in"
 for path in /admin /admin/a /ADMIN //admin /%61dmin '/admin;a' /admin%2fa '/\admin'; do
     is 401 code --path-as-is "https://shop.test$path"
