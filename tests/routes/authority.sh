@@ -84,6 +84,12 @@ rm busy
 soon retried is 200 code https://whatever.example.com
 is $'present _acme-challenge.example.com.\ncleanup _acme-challenge.example.com.' uniq <(tail -n 2 dns-calls)
 
+echo "--- a name below the wildcard needs no order"
+route cdn
+regrow status --wait 1m
+is "$(served_serial whatever.example.com)" served_serial cdn.example.com
+has 'https://cdn.example.com .* serving +10.77.0.2 for \*.example.com, until' regrow route ls
+
 echo "--- a route that comes back has its certificate"
 sed -i '/^  split/d' regrow.yaml
 regrow apply --wait 1m
@@ -104,8 +110,8 @@ END
 start 3 cdn haproxy -db -n 100 -f cdn.cfg
 echo '10.77.0.3 cdn.example.com new.example.org' >>hosts
 curl -fsS 10.77.0.2:8055/add-a -d '{"host": "cdn.example.com", "addresses": ["10.77.0.3"]}'
-# For the first name, the wildcard stands for the certificate that a renewal would replace.
-route cdn
+# The removed wildcard still serves the first name, like a certificate that a renewal would replace.
+sed -i '/^  any/d' regrow.yaml
 route new new.example.org
 soon has 'cdn.example.com has a certificate' regrow events
 soon explains new 'redirects to HTTPS.*let it pass /.well-known/acme-challenge/ on by HTTP'

@@ -28,6 +28,12 @@ impl Domain {
         self.0.starts_with('*')
     }
 
+    /// The wildcard that stands for this name: `*.example.com` for `shop.example.com`. A wildcard has none.
+    pub fn wildcard(&self) -> Option<Domain> {
+        let (label, parent) = self.0.split_once('.')?;
+        (label != "*").then(|| Domain(format!("*.{parent}")))
+    }
+
     /// `false` for `*` and for an address.
     pub fn can_have_certificate(&self) -> bool {
         self.0 != "*" && self.0.parse::<Ipv4Addr>().is_err()

@@ -5,7 +5,7 @@ use crate::client::reachability::DomainCheck;
 use crate::tasks::supervisor::thumbprint;
 use futures_util::future::join_all;
 use regrow_control::doctor::Finding;
-use regrow_control::features::route;
+use regrow_control::features::route::{self, Issuers};
 use regrow_model::proxy::Issuer;
 use regrow_model::{Domain, View};
 use regrow_text::counted;
@@ -26,7 +26,8 @@ pub(crate) async fn findings(proxy: Arc<Proxy>) -> Vec<Finding> {
         findings
             .extend(route::problems(&view, name).iter().map(|why| Finding::problem(format!("route/{name}: {why}"))));
     }
-    let mut public = route::issuers(&view);
+    let issuers = route::issuers(&view);
+    let mut public = issuers.clone();
     // The reason of one that fails is listed above.
     public.retain(|it, _| {
         !it.is_private() && !it.is_wildcard() && view.certificates.get(it).is_none_or(|it| it.failure.is_none())
@@ -34,14 +35,16 @@ pub(crate) async fn findings(proxy: Arc<Proxy>) -> Vec<Finding> {
     if public.len() > DOMAINS_MAX {
         findings.push(Finding::note(format!("DNS is checked for the first {DOMAINS_MAX} of {} domains", public.len())));
     }
-    findings
-        .extend(join_all(public.iter().take(DOMAINS_MAX).map(|(domain, issuer)| check(&view, domain, issuer))).await);
+    let checks = public.keys().take(DOMAINS_MAX).map(|domain| check(&view, &issuers, domain));
+    findings.extend(join_all(checks).await);
     findings
 }
 
-async fn check(view: &View, domain: &Domain, issuer: &Issuer) -> Finding {
+async fn check(view: &View, issuers: &Issuers<'_>, domain: &Domain) -> Finding {
     let (domain_check, acme) = (DomainCheck::of(view), route::settings(view).acme);
-    let is_challenged = matches!(issuer, Issuer::Acme(_)) && acme.check && !acme.dns.is_some_and(|hook| hook.all);
+    let is_ordered =
+        matches!(issuers[domain], Issuer::Acme(_)) && route::covering_wildcard(view, issuers, domain).is_none();
+    let is_challenged = is_ordered && acme.check && !acme.dns.is_some_and(|hook| hook.all);
     let finding = async {
         if !is_challenged {
             return domain_check.resolve(domain).await.map(|_| Finding::ok(format!("{domain} is in DNS")));

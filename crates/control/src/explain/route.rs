@@ -13,11 +13,10 @@ pub(super) fn of(view: &View, name: &Name, now: Time) -> Option<(String, Vec<Str
         lines.push(format!("requests wait, and then get 503: see `regrow explain service/{service}`"));
     }
     for certificate in &route.certificates {
-        let next = certificate.renew_at.map(|at| {
-            match view.certificates.get(&certificate.domain).and_then(|it| it.failure.as_ref()) {
-                Some(_) => format!("; next attempt to get one in {}", ago(now, at)),
-                None => format!("; renewal at {}", at.utc()),
-            }
+        let record = view.certificates.get(certificate.wildcard.as_ref().unwrap_or(&certificate.domain));
+        let next = certificate.renew_at.map(|at| match record.and_then(|record| record.failure.as_ref()) {
+            Some(_) => format!("; next attempt to get one in {}", ago(now, at)),
+            None => format!("; renewal at {}", at.utc()),
         });
         lines.push(format!(
             "certificate of {}: {}{}",

@@ -45,7 +45,7 @@ pub(crate) enum Step {
     Obtain(Issuer),
     /// Ask the authority when to renew.
     Ask,
-    /// The spec is back at the certificate in use.
+    /// The spec is back at the certificate in use, or a wildcard serves the domain now.
     ForgetAttempt,
     Remove,
 }
@@ -95,8 +95,13 @@ pub(crate) fn plan(view: &View, now: Time) -> Plan {
     let unused = view.certificates.keys().filter(|domain| knows_routes && !issuers.contains_key(domain));
     for domain in issuers.keys().copied().chain(unused) {
         let record = view.certificates.get(domain).map_or(&none, |it| it);
-        let (step, due) =
-            issuers.get(domain).map_or_else(|| (Step::Remove, kept_until(record)), |it| next(record, it, &proxy));
+        let is_covered = route::covering_wildcard(view, &issuers, domain).is_some();
+        let (step, due) = match issuers.get(domain) {
+            None => (Step::Remove, kept_until(record)),
+            Some(issuer) if !is_covered => next(record, issuer, &proxy),
+            Some(_) if record.failure.is_some() => (Step::ForgetAttempt, now),
+            Some(_) => continue,
+        };
         if due > now {
             plan.recheck = plan.recheck.min(due);
         } else if !view.unknown.contains_key(&Key::Certificate(domain.clone())) {

@@ -1,6 +1,7 @@
 //! Years of certificates on virtual time, against an authority with the limits of Let's Encrypt.
 
 use super::renewal::{self, Advice, Failure, Job, Step};
+use regrow_control::features::route;
 use regrow_model::key::Record;
 use regrow_model::proxy::{Certificate, IssuedCertificate, Issuer, PendingOrder};
 use regrow_model::secret::SealedValue;
@@ -19,6 +20,8 @@ enum Weather {
     Rejecting,
     /// Each leader is killed after it has saved its order.
     Killing,
+    /// The command for DNS records fails, so only wildcards do.
+    NoDns,
 }
 
 #[derive(Default)]
@@ -36,10 +39,20 @@ struct Simulation {
 impl Simulation {
     fn with_domains(count: usize) -> Simulation {
         let mut simulation = Simulation { now: Time(0).after(DAY), ..Simulation::default() };
-        let domain = (0..count).map(|number| format!("a{number}.com").parse().expect("a domain")).collect();
-        let route = desired::Route { spec: Route { domain, ..Route::default() }, cause: CauseId::new(Time(1), 1) };
-        simulation.view.put(Record::DesiredRoute(Name::new("web").expect("a name"), route.into()), Revision(1));
+        simulation.set_route("web", (0..count).map(|number| format!("a{number}.com")));
         simulation
+    }
+
+    fn set_route(&mut self, name: &str, domains: impl IntoIterator<Item = impl AsRef<str>>) {
+        let domain = domains.into_iter().map(|domain| domain.as_ref().parse().expect("a domain")).collect();
+        let route = desired::Route { spec: Route { domain, ..Route::default() }, cause: CauseId::new(Time(1), 1) };
+        self.view.put(Record::DesiredRoute(Name::new(name).expect("a name"), route.into()), Revision(1));
+    }
+
+    /// The domain of the certificate that a client gets.
+    fn served(&self, domain: &str) -> Option<&str> {
+        let (issued_for, certificate) = route::served_certificate(&self.view, &domain.parse().expect("a domain"))?;
+        (certificate.not_after > self.now).then_some(issued_for.as_str())
     }
 
     fn pass(&mut self, length: Duration, weather: Weather) {
@@ -61,6 +74,9 @@ impl Simulation {
         let own = |all: &[(Domain, Time)], within| {
             all.iter().filter(|it| it.0 == *domain && now.since(it.1) < within).count()
         };
+        if *step == Step::ForgetAttempt {
+            return Certificate { failure: None, ..record };
+        }
         let Step::Obtain(issuer) = step else {
             let issued = record.issued.expect("the step is to ask about it");
             let window = |start: Time| Advice::Window { start, end: start.after(HOUR), ask_after: 6 * HOUR };
@@ -71,6 +87,15 @@ impl Simulation {
             };
         };
         assert_eq!(own(&self.limited, DAY), 0, "Retry-After was not kept");
+        if matches!(weather, Weather::NoDns) && domain.is_wildcard() {
+            return renewal::attempted(
+                &record,
+                issuer,
+                &Proxy::default(),
+                Err(Failure::Unavailable(String::new())),
+                now,
+            );
+        }
         if record.order.is_none() && !matches!(weather, Weather::Down | Weather::Limited) {
             assert!(self.orders.iter().filter(|it| now.since(it.1) < 3 * HOUR).count() < 300, "too many orders");
             assert!(own(&self.rejections, HOUR) < 5, "too many failed validations");
@@ -94,7 +119,7 @@ impl Simulation {
                 self.rejections.push((domain.clone(), now));
                 Err(Failure::Rejected(String::new()))
             }
-            Weather::Fine | Weather::Killing => {
+            Weather::Fine | Weather::Killing | Weather::NoDns => {
                 self.issued += 1;
                 let (issuer, chain, not_after) = (issuer.clone(), self.issued.to_string(), now.after(45 * DAY));
                 let renew_at = renewal::renew_at(&issuer, now, not_after, now);
@@ -125,6 +150,51 @@ fn a_thousand_domains_keep_the_limit_on_orders() {
     let mut simulation = Simulation::with_domains(1_000);
     simulation.pass(12 * HOUR, Weather::Fine);
     assert_eq!((simulation.issued, simulation.orders.len()), (1_000, 1_000));
+}
+
+#[test]
+fn a_wildcard_saves_the_orders_of_new_names_below_it() {
+    let mut simulation = Simulation::with_domains(0);
+    simulation.set_route("old", ["old.a.com"]);
+    simulation.pass(HOUR, Weather::Fine);
+    simulation.set_route("failed", ["failed.a.com"]);
+    simulation.pass(HOUR, Weather::Down);
+    simulation.set_route("new", ["*.a.com", "new.a.com", "deep.new.a.com"]);
+    simulation.pass(100 * DAY, Weather::Fine);
+    let served = ["old.a.com", "failed.a.com", "new.a.com", "deep.new.a.com"].map(|domain| simulation.served(domain));
+    assert_eq!(served, ["old.a.com", "*.a.com", "*.a.com", "deep.new.a.com"].map(Some));
+    assert_eq!(route::problems(&simulation.view, &Name::new("failed").expect("a name")), [""; 0]);
+}
+
+#[test]
+fn names_get_their_own_certificates_before_a_failing_wildcard_expires() {
+    let mut simulation = Simulation::with_domains(0);
+    simulation.set_route("web", ["*.a.com", "shop.a.com"]);
+    simulation.pass(DAY, Weather::Fine);
+    simulation.pass(36 * DAY, Weather::NoDns);
+    assert_eq!(simulation.served("shop.a.com"), Some("*.a.com"));
+    simulation.pass(DAY, Weather::NoDns);
+    assert_eq!(simulation.served("shop.a.com"), Some("shop.a.com"));
+}
+
+#[test]
+fn a_wildcard_that_was_never_issued_holds_up_no_name() {
+    let mut simulation = Simulation::with_domains(0);
+    simulation.set_route("web", ["*.a.com", "shop.a.com"]);
+    simulation.pass(Duration::from_secs(5), Weather::NoDns);
+    assert_eq!(simulation.served("shop.a.com"), Some("shop.a.com"));
+}
+
+#[test]
+fn a_removed_wildcard_serves_until_the_names_below_it_have_their_own() {
+    let mut simulation = Simulation::with_domains(0);
+    simulation.set_route("web", ["*.a.com", "shop.a.com"]);
+    simulation.pass(HOUR, Weather::Fine);
+    simulation.set_route("web", ["shop.a.com"]);
+    simulation.pass(DAY, Weather::Down);
+    assert_eq!(simulation.served("shop.a.com"), Some("*.a.com"));
+    simulation.pass(HOUR, Weather::Fine);
+    assert_eq!(simulation.served("shop.a.com"), Some("shop.a.com"));
 }
 
 #[test]

@@ -2,19 +2,20 @@
 //!
 //! The feature `proxy` runs HAProxy and obtains the certificates. It writes its records through [`Request`].
 
+mod certificate;
 mod conflict;
 pub(crate) mod drain;
 mod request;
 mod status;
 
+pub use certificate::{Issuers, covering_wildcard, issuers, served_certificate};
 pub(crate) use conflict::{check_release, check_spec};
 pub use request::{Request, RouteError};
 pub use status::{CertificateStatus, ProxyStatus, RouteState, RouteStatus, problems, proxies, statuses};
 
-use regrow_model::proxy::Issuer;
 use regrow_model::spec::{Placement, Proxy, Spec};
 use regrow_model::view::TableVersion;
-use regrow_model::{Digest, Domain, Kind, Name, Ref, View};
+use regrow_model::{Digest, Kind, Name, Ref, View};
 use std::collections::BTreeMap;
 
 /// The settings of the proxy.
@@ -61,24 +62,6 @@ pub type Inputs = [TableVersion; 5];
 /// While these stay the same, so does [`version`]. Their cost does not grow with the routes.
 pub fn inputs(View { versions, .. }: &View) -> Inputs {
     [versions.routes, versions.secrets, versions.certificates, versions.proxy_keys, versions.cluster]
-}
-
-/// The domains that need a certificate, and where it should come from. One's own comes first.
-pub fn issuers(view: &View) -> BTreeMap<&Domain, Issuer> {
-    let (acme, mut all) = (settings(view).acme, BTreeMap::new());
-    let versioned = |name: &Name| (name.clone(), view.secrets.get(name).map_or(0, |secret| secret.newest()));
-    for route in view.routes.values().map(|route| &route.spec) {
-        for domain in route.secure_domains() {
-            let issuer = match &route.certificate {
-                Some(own) => Issuer::Secrets(own.secrets().map(versioned)),
-                None if all.contains_key(domain) => continue,
-                None if domain.is_private() => Issuer::Cluster,
-                None => Issuer::Acme(acme.url().to_owned()),
-            };
-            all.insert(domain, issuer);
-        }
-    }
-    all
 }
 
 /// A warning for each route of a spec whose service is unknown. It is no error, because the service can be registered later.

@@ -1,6 +1,7 @@
 //! Routes, certificates and proxies as `status`, `explain` and the page show them.
 
-use super::{has_links, issuers, proxy_nodes, runs_proxy, settings, version};
+use super::certificate::{Issuers, covering_wildcard, issuers, served_certificate};
+use super::{has_links, proxy_nodes, runs_proxy, settings, version};
 use crate::features::registry::in_rotation;
 use regrow_model::proxy::Issuer;
 use regrow_model::spec::{Proxy, Route};
@@ -49,6 +50,9 @@ pub enum RouteState {
 pub struct CertificateStatus {
     /// The domain.
     pub domain: Domain,
+    /// The wildcard whose certificate serves the domain. The fields below are about that certificate.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub wildcard: Option<Domain>,
     /// The authority's host name, `cluster`, or `secret/NAME`.
     pub issuer: String,
     /// When it ends; `None`: there is none yet.
@@ -101,9 +105,13 @@ impl RouteStatus {
 impl CertificateStatus {
     /// Its issuer and its end, for people.
     pub fn summary(&self) -> String {
+        let source = match &self.wildcard {
+            Some(wildcard) => format!("{} for {wildcard}", self.issuer),
+            None => self.issuer.clone(),
+        };
         match self.not_after {
-            Some(end) => format!("{}, until {}", self.issuer, end.utc()),
-            None => format!("none yet from {}", self.issuer),
+            Some(end) => format!("{source}, until {}", end.utc()),
+            None => format!("none yet from {source}"),
         }
     }
 }
@@ -142,9 +150,8 @@ pub fn statuses(view: &View) -> Vec<RouteStatus> {
         }
         Some(_) => None,
     };
-    let is_issued = |domain| {
-        view.certificates.get(domain).and_then(|it| it.issued.as_ref()).is_some_and(|it| it.issuer == issuers[domain])
-    };
+    let is_issued =
+        |domain| served_certificate(view, domain).is_some_and(|(_, certificate)| certificate.issuer == issuers[domain]);
     let all = view.routes.iter().map(|(name, route)| {
         let route = &route.spec;
         let endpoints = route.service.as_ref().map_or(0, |service| in_rotation(view, service));
@@ -167,7 +174,7 @@ pub fn statuses(view: &View) -> Vec<RouteStatus> {
             service: route.service.clone(),
             redirect: route.redirect.as_ref().map(ToString::to_string),
             endpoints,
-            certificates: route.secure_domains().map(|domain| certificate(view, domain, &issuers[domain])).collect(),
+            certificates: route.secure_domains().map(|domain| certificate(view, &issuers, domain)).collect(),
             problems,
         }
     });
@@ -178,10 +185,11 @@ pub fn statuses(view: &View) -> Vec<RouteStatus> {
 pub fn problems(view: &View, name: &Name) -> Vec<String> {
     let Some(route) = view.routes.get(name) else { return Vec::new() };
     let certificates = route.spec.secure_domains().filter_map(|domain| {
-        let record = view.certificates.get(domain)?;
-        let reason = &record.failure.as_ref()?.reason;
-        Some(match &record.issued {
-            Some(issued) => format!("{domain} keeps its certificate, which ends {}: {reason}", issued.not_after.utc()),
+        let reason = &view.certificates.get(domain)?.failure.as_ref()?.reason;
+        Some(match served_certificate(view, domain) {
+            Some((_, issued)) => {
+                format!("{domain} keeps its certificate, which ends {}: {reason}", issued.not_after.utc())
+            }
             None => format!("{domain} has no certificate: {reason}"),
         })
     });
@@ -203,8 +211,10 @@ fn urls(proxy: &Proxy, route: &Route) -> Vec<String> {
     route.domain.iter().map(url).chain(route.port.map(|port| format!("tcp://{any}:{port}"))).collect()
 }
 
-fn certificate(view: &View, domain: &Domain, wanted: &Issuer) -> CertificateStatus {
-    let record = view.certificates.get(domain);
+fn certificate(view: &View, issuers: &Issuers, domain: &Domain) -> CertificateStatus {
+    let wanted = &issuers[domain];
+    let wildcard = covering_wildcard(view, issuers, domain);
+    let record = view.certificates.get(wildcard.unwrap_or(domain));
     let (issued, failure) = (record.and_then(|it| it.issued.as_ref()), record.and_then(|it| it.failure.as_ref()));
     let issuer = match issued.map_or(wanted, |it| &it.issuer) {
         Issuer::Acme(url) => url.split('/').nth(2).unwrap_or(url).to_owned(),
@@ -213,5 +223,6 @@ fn certificate(view: &View, domain: &Domain, wanted: &Issuer) -> CertificateStat
     };
     let renew_at = failure.map(|it| it.retry_at).or(issued.map(|it| it.renew_at));
     let renew_at = renew_at.filter(|_| !matches!(wanted, Issuer::Secrets(_)));
-    CertificateStatus { domain: domain.clone(), issuer, not_after: issued.map(|it| it.not_after), renew_at }
+    let not_after = issued.map(|issued| issued.not_after);
+    CertificateStatus { domain: domain.clone(), wildcard: wildcard.cloned(), issuer, not_after, renew_at }
 }

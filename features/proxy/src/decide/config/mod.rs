@@ -96,8 +96,7 @@ impl Config {
         let (secure, mut exceptions) = (self.secure_domains(), BTreeMap::<_, BTreeSet<_>>::new());
         let own = self.routes.values().filter(|it| it.spec.certificate.is_some());
         for domain in own.flat_map(|it| it.spec.secure_domains()).filter(|it| !it.is_wildcard() && is_present(it)) {
-            let wildcard = domain.as_str().split_once('.').and_then(|(_, zone)| format!("*.{zone}").parse().ok());
-            if let Some(wildcard) = wildcard.filter(|it: &Domain| secure.contains(it)) {
+            if let Some(wildcard) = domain.wildcard().filter(|wildcard| secure.contains(wildcard)) {
                 exceptions.entry(wildcard).or_default().insert(domain.clone());
             }
         }

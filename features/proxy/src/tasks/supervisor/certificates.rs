@@ -38,8 +38,8 @@ impl Certificates {
         for (name, route) in &view.routes {
             for domain in route.spec.secure_domains() {
                 needed.insert(domain);
-                if let Some(issued) = view.certificates.get(domain).and_then(|it| it.issued.as_ref())
-                    && let Err(why) = self.write_one(agent, folder, domain, issued).await
+                if let Some((issued_for, issued)) = route::served_certificate(view, domain)
+                    && let Err(why) = self.write_one(agent, folder, domain, issued_for, issued).await
                 {
                     state.refused.insert(name.clone(), format!("cannot use the new certificate of {domain}: {why}"));
                 }
@@ -75,18 +75,21 @@ impl Certificates {
         self.unsent.clear();
     }
 
+    /// A name below a wildcard gets a copy of that certificate, so that its own can replace the copy without a reload.
     async fn write_one(
         &mut self,
         agent: &Agent,
         folder: &Folder,
         domain: &Domain,
+        issued_for: &Domain,
         issued: &IssuedCertificate,
     ) -> Result<(), String> {
         let (digest, file) = (Digest::of([issued.chain.as_bytes()]), file(domain));
         if self.written.get(domain) == Some(&digest) && folder.has(&file) {
             return Ok(());
         }
-        let pem = Secret::new(issued.chain.clone() + agent.unseal(&key_label(domain), &issued.key).await?.expose());
+        let key = agent.unseal(&key_label(issued_for), &issued.key).await?;
+        let pem = Secret::new(issued.chain.clone() + key.expose());
         // This node's OpenSSL may find it too weak, and would then refuse the whole configuration.
         if matches!(issued.issuer, Issuer::Secrets(_)) {
             folder.write(CHECKED_FILE, pem.expose())?;
