@@ -53,7 +53,7 @@ const BANNED: [(&str, &str); 15] = [
 
 /// Sources with a `read_to_string`: of files that the kernel or Regrow itself writes, and of what programs say. What people
 /// save is read through `text`, which knows byte-order marks and other encodings.
-const READS_OWN_FILES: [&str; 21] = [
+const READS_OWN_FILES: [&str; 22] = [
     "crates/agent/src/folder.rs",
     "crates/agent/src/hangup.rs",
     "crates/agent/src/requests.rs",
@@ -73,6 +73,7 @@ const READS_OWN_FILES: [&str; 21] = [
     "features/app/src/client/folder_list.rs",
     "features/backup/src/client/restic.rs",
     "features/database/src/manager/postgres/hang.rs",
+    "features/database/src/manager/postgres/transfer.rs",
     "features/etcd-api/src/cli/store/relocate.rs",
     "features/etcd-api/src/cli/store/restore.rs",
 ];
