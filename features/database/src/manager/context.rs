@@ -5,7 +5,6 @@ use super::store::DatabaseStore;
 use crate::credentials::Credentials;
 use crate::decide::settings::Settings;
 use crate::decide::tuning::NodeSize;
-use regrow_client::exit::say;
 use regrow_control::doctor::resources::Capacity;
 use regrow_model::database::variable;
 use regrow_model::{InstanceId, Name};
@@ -29,12 +28,6 @@ pub(super) struct Manager {
     pub(super) store: DatabaseStore,
 }
 
-/// Prints a problem that is retried, but only when it is news.
-#[derive(Default)]
-pub(super) struct ProblemLog {
-    last: Option<String>,
-}
-
 impl Manager {
     pub(super) fn of_environment() -> Result<Manager, ManagerError> {
         let name: Name = read(variable::NAME)?;
@@ -56,18 +49,6 @@ impl Manager {
     /// The bytes of the disk that has its data.
     pub(super) fn disk(&self) -> Result<Capacity, ManagerError> {
         Ok(doctor::read_disk(&self.data).map_err(cannot("measure", &self.data))?.bytes)
-    }
-}
-
-impl ProblemLog {
-    /// Returns the value, if there is no problem.
-    pub(super) fn note<T>(&mut self, activity: &str, result: Result<T, ManagerError>) -> Option<T> {
-        let problem = result.as_ref().err().map(|error| format!("regrow: cannot {activity}: {error}"));
-        if let Some(line) = problem.as_ref().filter(|_| problem != self.last) {
-            say(line);
-        }
-        self.last = problem;
-        result.ok()
     }
 }
 

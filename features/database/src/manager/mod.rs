@@ -5,6 +5,7 @@
 mod context;
 mod error;
 mod postgres;
+mod problem_log;
 mod program;
 mod runtime;
 mod store;

@@ -1,7 +1,7 @@
 //! The database's keys in the store, as its token reaches them.
 
-use super::context::ProblemLog;
 use super::error::{ManagerError, cannot};
+use super::problem_log::ProblemLog;
 use crate::decide::keys::{ControlState, Keys};
 use crate::decide::settings::Settings;
 use crate::store_access::{ACCESS_FILE, AUTHORITY_FILE, StoreAccess};
