@@ -10,7 +10,8 @@ pub type Issuers<'a> = BTreeMap<&'a Domain, Issuer>;
 
 /// If two routes share a domain, a user's own certificate comes first.
 pub fn issuers(view: &View) -> Issuers<'_> {
-    let (acme, mut all) = (settings(view).acme, BTreeMap::new());
+    let acme = settings(view).acme;
+    let mut all = BTreeMap::new();
     let versioned = |name: &Name| (name.clone(), view.secrets.get(name).map_or(0, |secret| secret.newest()));
     for route in view.routes.values().map(|route| &route.spec) {
         for domain in route.secure_domains() {
