@@ -80,6 +80,8 @@ for_long_scenarios() {
     for_databases
     extras+=("build-npm npm_cache express@5 vite@6 next@15")
     extras+=("restic-channel conda_mirror restic=0.18" "seaweedfs conda seaweedfs")
+    extras+=("haproxy-3.0 debian_release trixie haproxy" "haproxy-3.2 debian_release forky haproxy")
+    packages+=(caddy debian-archive-keyring patchelf)
     packages+=(ruby-sinatra ruby-webrick)
     packages+=(bazel-bootstrap fuse3 gocryptfs icinga2-bin icinga2-ido-mysql)
 }
@@ -130,6 +132,21 @@ from_debian() ( # PACKAGE…
     as_root apt-get update -q &&
         as_root env DEBIAN_FRONTEND=noninteractive apt-get install -q -y --no-install-recommends "$@"
 )
+
+# The program gets the loader and the libraries of its release, so that it runs on this system too.
+from_debian_release() { # FOLDER RELEASE PACKAGE: /usr/sbin/PACKAGE of a later Debian, as FOLDER/bin/PACKAGE
+    local state=$1/apt system=$1/system keyring=/usr/share/keyrings/debian-archive-keyring.gpg archive loader
+    local apt=(as_root apt-get -qq -o "Dir::State=$state" -o "Dir::State::status=$state/status" -o "Dir::Cache=$state")
+    apt+=(-o "Dir::Etc::sourcelist=$state/sources.list" -o Dir::Etc::sourceparts=-)
+    archive=$(apt-get download --print-uris hostname | cut -d "'" -f 2)
+    as_root mkdir -p "$state"/{lists,archives}/partial "$system" && as_root touch "$state/status" &&
+        as_root tee "$state/sources.list" <<<"deb [signed-by=$keyring] ${archive%%/pool/*} $2 main" &&
+        "${apt[@]}" update && "${apt[@]}" install -y --download-only --no-install-recommends "$3" &&
+        as_root find "$state/archives" -name '*.deb' -exec dpkg-deb -x {} "$system" ';' && as_root rm -r "$state" || return
+    loader=$(find "$system/usr/lib" -mindepth 2 -type f -name 'ld-linux*')
+    as_root install -D "$system/usr/sbin/$3" "$1/bin/$3" &&
+        as_root patchelf --set-interpreter "$loader" --force-rpath --set-rpath "${loader%/*}" "$1/bin/$3" && "$1/bin/$3" -v
+}
 
 from_conda() { # FOLDER PACKAGE
     command -v micromamba >/dev/null || { echo "micromamba, which installs from conda-forge, is not on the PATH" && return 1; }
