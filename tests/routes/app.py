@@ -15,6 +15,7 @@ def note(file, text):
 class Handler(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
     wbufsize = -1
+    timeout = int(os.environ.get("KEEP_ALIVE_SECONDS", "0")) or None
 
     def do_GET(self):
         if self.headers["upgrade"] == "websocket":
@@ -22,6 +23,8 @@ class Handler(BaseHTTPRequestHandler):
         if self.path.startswith("/slow/"):
             note("slow", self.path)
             time.sleep(int(self.path[6:]))
+        if self.path == "/hint":
+            self.hint()
         is_stranger = self.path == "/up" and self.headers["host"] != os.environ.get("HOST", self.headers["host"])
         name = f"{os.environ['INSTANCE']} {os.environ.get('VERSION', '')}"
         body = f"{name} {self.path} from port {self.client_address[1]}\n{self.headers}".encode()
@@ -39,10 +42,25 @@ class Handler(BaseHTTPRequestHandler):
             self.connection.sendall(b"HTTP/1.1 413 Content Too Large\r\ncontent-length: 0\r\n\r\n")
             return self.close_connection or self.rfile.read(int(self.headers["content-length"]))
         note("posts", self.rfile.read(int(self.headers["content-length"])).decode())
-        if self.path == "/hang-up":
+        if self.path == "/hint-and-hang-up":
+            self.hint()
+        if self.path.endswith("hang-up"):
             self.close_connection = True
         else:
             self.do_GET()
+
+    do_DELETE = do_POST
+
+    def handle_expect_100(self):
+        self.connection.sendall(b"HTTP/1.1 100 Continue\r\n\r\n")
+        return True
+
+    def hint(self):
+        self.connection.sendall(b"HTTP/1.1 103 Early Hints\r\nlink: </a.css>; rel=preload\r\n\r\n")
+        time.sleep(0.1)
+
+    def log_error(self, *_):
+        note("idle", "a connection has timed out")
 
     def echo(self):
         key = self.headers["sec-websocket-key"] + "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"

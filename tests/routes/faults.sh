@@ -14,6 +14,7 @@ echo '10.77.0.1 shop.test' >>hosts
 
 echo "--- HAProxy is missing, its port is taken, and it says that it is old"
 mkdir upper work
+cp /usr/sbin/haproxy upper
 mount -t overlay overlay -o "lowerdir=/usr/sbin,upperdir=$PWD/upper,workdir=$PWD/work" /usr/sbin
 mv /usr/sbin/haproxy{,.away}
 start 1 squatter busybox httpd -f -p 80

@@ -10,6 +10,10 @@ echo '127.0.0.1 localhost' >hosts
 echo 'hosts: files' >nsswitch.conf
 for file in hosts nsswitch.conf; do mount --bind $file /etc/$file; done
 mount -t tmpfs tmpfs /dev/shm
+if [ "${HAPROXY_FOLDER:-}" ]; then
+    mount --bind "$HAPROXY_FOLDER/bin/haproxy" /usr/sbin/haproxy
+    has "version ${HAPROXY_FOLDER##*-}[.]" haproxy -v
+fi
 
 get() { # URL FLAG…: from the proxy on host VIA, or on host 1
     curl -sSm 40 --connect-to "::10.77.0.${VIA:-1}:" "$@"

@@ -4,51 +4,61 @@
 
 use crate::support::needs::{PYTHON, SCRIPT};
 use crate::support::python::CURRENT;
-use crate::support::script::run;
+use crate::support::script;
 use regrow_testing::Need::{self, All, Program};
 use regrow_testing::{installed, needs, size};
 
 const PROXY: Need = All(&[SCRIPT, Program("haproxy"), Program("openssl")]);
 const ACME: Need = All(&[PROXY, Program("pebble"), Program("pebble-challtestsrv")]);
 
-#[test]
-fn requests_find_their_route() {
-    needs!(PROXY, PYTHON, "promtool");
-    run("routes/routing.sh", 2, &[], &[("GRPC_PYTHON", installed(CURRENT).join("bin/python").as_os_str())]);
+/// Each script is a test with the system's HAProxy, and one with each later version.
+macro_rules! scenarios {
+    ($($test:ident: $script:literal on $hosts:literal needs $($need:expr),+;)*) => {
+        $(
+            #[test]
+            fn $test() {
+                needs!($($need),+);
+                run($script, $hosts, None);
+            }
+        )*
+        scenarios!(on_3_0, "haproxy-3.0", $($test: $script on $hosts needs $($need),+;)*);
+        scenarios!(on_3_2, "haproxy-3.2", $($test: $script on $hosts needs $($need),+;)*);
+    };
+    ($module:ident, $haproxy:literal, $($test:ident: $script:literal on $hosts:literal needs $($need:expr),+;)*) => {
+        mod $module {
+            use super::*;
+            $(
+                #[test]
+                fn $test() {
+                    needs!(Installed($haproxy), $($need),+);
+                    run($script, $hosts, Some($haproxy));
+                }
+            )*
+        }
+    };
 }
 
-#[test]
-fn a_fault_is_named_and_the_rest_serves() {
-    needs!(PROXY, "busybox");
-    run("routes/faults.sh", 1, &[], &[]);
+scenarios! {
+    requests_find_their_route: "routing.sh" on 2 needs PROXY, PYTHON, "promtool";
+    a_fault_is_named_and_the_rest_serves: "faults.sh" on 1 needs PROXY, "busybox";
+    the_example_and_https_need_no_root: "example.sh" on 1 needs PROXY, "setpriv";
+    a_cluster_orders_each_certificate_once: "cluster.sh" on 5 needs ACME, "etcd", "wrk";
+    troubles_with_the_authority: "authority.sh" on 3 needs ACME, "busybox";
+    changes_lose_no_request: "changes.sh" on 3 needs ACME, "wrk";
+    a_failure_closes_open_connections: "failover.sh" on 3 needs PROXY, "iptables";
+    unusual_requests_have_the_same_result: "compare.sh" on 1 needs PROXY, PYTHON, "caddy";
+    a_post_is_sent_once: "once.sh" on 1 needs PROXY;
 }
 
-#[test]
-fn the_example_and_https_need_no_root() {
-    needs!(PROXY, "setpriv");
-    run("routes/example.sh", 1, &[], &[]);
-}
-
-#[test]
-fn a_cluster_orders_each_certificate_once() {
-    needs!(ACME, "etcd", "wrk");
-    run("routes/cluster.sh", 5, &[], &[]);
-}
-
-#[test]
-fn troubles_with_the_authority() {
-    needs!(ACME, "busybox");
-    run("routes/authority.sh", 3, &[], &[]);
-}
-
-#[test]
-fn changes_lose_no_request() {
-    needs!(ACME, "wrk");
-    run("routes/changes.sh", 3, &[], &[("SLOW_SECONDS", size(2, 20).to_string().as_ref())]);
-}
-
-#[test]
-fn a_failure_closes_open_connections() {
-    needs!(PROXY, "iptables");
-    run("routes/failover.sh", 3, &[], &[]);
+/// `haproxy`: a folder of `scripts/install.sh`, whose HAProxy replaces the system's.
+fn run(name: &str, host_count: u8, haproxy: Option<&str>) {
+    let python = installed(CURRENT).join("bin/python");
+    let slow_seconds = size(2, 20).to_string();
+    let haproxy = haproxy.map(installed).unwrap_or_default();
+    let variables = [
+        ("GRPC_PYTHON", python.as_os_str()),
+        ("SLOW_SECONDS", slow_seconds.as_ref()),
+        ("HAPROXY_FOLDER", haproxy.as_os_str()),
+    ];
+    script::run(&format!("routes/{name}"), host_count, &[], &variables);
 }

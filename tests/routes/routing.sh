@@ -29,7 +29,7 @@ regrow proxy ca >roots.pem
 is haproxy sh -c "ps -o user= -p $(pids 1 haproxy | paste -sd,) | sort -u"
 exits 1 grep -rq 'PRIVATE KEY' n1 n1.log
 # Warnings for each route would push the reason for a refusal out of HAProxy's output.
-is 'Configuration file is valid' sh -c "cd /proc/$(pids 1 haproxy | tail -n 1)/cwd && haproxy -W -c -f haproxy.cfg 2>&1"
+is 'Configuration file is valid' sh -c "cd /proc/$(pids 1 haproxy | tail -n 1)/cwd && haproxy -W -c -V -f haproxy.cfg 2>&1"
 
 echo "--- domains and paths"
 has '^HTTP/2 200.*web-.* /a\?b ' get -i 'https://shop.test/a?b'
@@ -54,7 +54,6 @@ for version in --http1.1 --http2; do
     is 200 code $version https://shop.test/cookies/450/1
     is 200 code $version https://shop.test -H "Cookie: $(printf 'c%d=%04000d; ' {1..7}{,})" -d a
 done
-rm posts
 
 echo "--- who gets in"
 for path in /admin /admin/a /ADMIN //admin /%61dmin '/admin;a' /admin%2fa '/\admin'; do
@@ -69,19 +68,20 @@ for expected in 200 200 429; do is $expected code http://limited.test; done
 # shellcheck disable=SC2016
 has '503.*text/plain.*Back at "10" %\[src\] \$HOME' get -i http://closed.test
 is 504 code http://hasty.test/slow/5
+head -c 100K /dev/zero >form
+for version in --http1.1 --http2; do
+    post() { get -i "$version" -H Expect: --data-binary @form "$@"; }
+    has '401.*www-authenticate: Basic realm="admin"' post https://shop.test/admin
+    has '503.*Back at' post https://closed.test
+    has '308.*location: https://shop.test/a\?b' post 'https://www.shop.test/a?b'
+    has '404.*There is no route' post https://shop.test -H 'Host: other.test'
+    has 403 post https://shop.test -H 'Host: office.test'
+    has '429.*retry-after: 3600' post https://shop.test -H 'Host: limited.test'
+done
 forged=(-H 'X-Forwarded-For: 192.0.2.1' -H 'X-Real-IP: 192.0.2.1' -H 'X-Forwarded-Host: 192.0.2.1' -H 'Forwarded: for=192.0.2.1')
 forged+=(-H 'X_Forwarded_For: 192.0.2.1' -H 'X-Real_IP: 192.0.2.1')
 has 'x-forwarded-for: 10.77.0.1.x-forwarded-proto: https' get https://shop.test "${forged[@]}"
 lacks -F 192.0 get --fail https://shop.test "${forged[@]}"
-
-echo "--- a POST is sent once"
-for version in 2 1.1; do
-    # The second request of a connection, which a client repeats if that is closed.
-    has 'web-.*502 Bad Gateway' get "--http$version" https://shop.test https://shop.test/hang-up -d "$version"
-done
-is $'2\n2\n1.1\n1.1' cat posts
-soon has '"status":502,"method":"POST".*"server":"web-[01]"' regrow logs route/web status=502
-lacks regrow- get --fail -i https://shop.test -d a
 
 echo "--- an upload can be refused early, and a request that its client gives up ends"
 head -c 5M /dev/zero >upload

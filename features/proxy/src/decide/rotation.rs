@@ -24,6 +24,10 @@ const PARKED_FOR: Duration = Duration::from_secs(600);
 const MARK_DOWN: &str =
     "observe layer4 error-limit 1 on-error mark-down check inter 1m fastinter 250ms downinter 250ms rise 1";
 
+/// Idle connections are closed within about ten of these delays, and so before a server's own keep-alive of a second or more expires.
+/// A `POST` that met a closing connection could not be sent again. HAProxy 2.6 gives an added server no pool by default.
+const POOL: &str = "pool-max-conn -1 pool-purge-delay 50ms";
+
 /// In the name of a canary's server, before its version.
 pub(crate) const CANARY: &str = ":canary-";
 
@@ -70,18 +74,13 @@ enum State {
 }
 
 impl Server {
-    /// The words after its name, in a file and in `add server`. HAProxy 2.6 gives an added server no connection pool by default.
+    /// The words after its name, in a file and in `add server`.
     pub(crate) fn settings(&self, protocol: RouteProtocol) -> String {
         // One closed port says nothing about the others.
         if self.address.port() == 0 {
             return format!("{} weight {}", self.address.ip(), self.weight);
         }
-        format!(
-            "{} weight {} pool-max-conn -1 pool-purge-delay 5s {MARK_DOWN}{}",
-            self.address,
-            self.weight,
-            protocol_option(protocol)
-        )
+        format!("{} weight {} {POOL} {MARK_DOWN}{}", self.address, self.weight, protocol_option(protocol))
     }
 }
 

@@ -1,7 +1,8 @@
-//! The answer to `show stat`. Source: HAProxy management guide, section 9.1.
+//! The answer to `show stat`, with that of our own `show unanswered` behind it. Source: HAProxy management guide, section 9.1.
 
 use super::backend_id::BackendId;
 use super::config::{HANDOVER, ONCE, WAITING_ROOM};
+use std::collections::BTreeMap;
 
 /// The figures of a backend, or of one of its servers, since the worker started.
 #[derive(Clone, Debug, PartialEq)]
@@ -39,6 +40,7 @@ pub(crate) fn parse(text: &str) -> Option<Vec<Stat>> {
     let columns = columns.map(|name| header.iter().position(|it| *it == name));
     // A row has some 200 fields, and most of them come after these.
     let (last, mut fields) = (columns.into_iter().flatten().fold(1, Ord::max), Vec::new());
+    let failed_once: BTreeMap<_, _> = text.lines().filter_map(unanswered_count).collect();
     let row = |line| {
         fields.clear();
         fields.extend(str::split(line, [',']).take(last + 1));
@@ -55,10 +57,19 @@ pub(crate) fn parse(text: &str) -> Option<Vec<Stat>> {
             ONCE => (Subject::Once, answered_5xx),
             WAITING_ROOM => (Subject::WaitingRoom, answered_5xx),
             // The errors that HAProxy itself answers are not among a server's responses.
-            server => (Subject::Server(server.to_owned()), answered_5xx + unreached + unanswered),
+            server => {
+                let failed_once = failed_once.get(&(fields[0], server)).copied().unwrap_or_default();
+                (Subject::Server(server.to_owned()), answered_5xx + unreached + unanswered + failed_once)
+            }
         };
         let weight = u16::try_from(weight).ok().filter(|_| !status.is_some_and(|it| it.starts_with("MAINT")));
         Some(Stat { backend, of, weight, active, requests, errors, answered, response_ms })
     };
     Some(lines.filter_map(row).collect())
+}
+
+/// Reads `unanswered BACKEND SERVER COUNT`.
+fn unanswered_count(line: &str) -> Option<((&str, &str), u64)> {
+    let mut words = line.strip_prefix("unanswered ")?.split(' ');
+    Some(((words.next()?, words.next()?), words.next()?.parse().ok()?))
 }

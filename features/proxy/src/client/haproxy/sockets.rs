@@ -45,7 +45,7 @@ impl Sockets {
     /// The current worker's figures of one backend, or of all.
     pub(crate) async fn stats(&self, backend: Option<&BackendId>) -> Result<Vec<Stat>, String> {
         let backend = backend.map_or("-1".to_owned(), BackendId::to_string);
-        table(&ask(&self.admin, &format!("show stat {backend} 6 -1")).await?)
+        table(&ask(&self.admin, &format!("show stat {backend} 6 -1; show unanswered")).await?)
     }
 
     /// The figures of the servers in the workers that still finish their connections.

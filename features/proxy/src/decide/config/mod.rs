@@ -10,15 +10,19 @@ macro_rules! put {
     }};
 }
 
+mod admission;
 mod backend;
+mod delivery;
 mod frontend;
 mod links;
+mod refusal;
 
 pub(crate) use links::Links;
 
 use super::backend_id::BackendId;
 use super::rotation::Servers;
-use regrow_model::spec::{Proxy, Route, RouteMatch};
+use regrow_model::duration::Span;
+use regrow_model::spec::{Proxy, Route, RouteMatch, RouteProtocol};
 use regrow_model::{Digest, Domain, Name};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,11 +39,18 @@ pub(crate) const ACCOUNT_MAP: &str = "account.map";
 pub(crate) const DATA_PREFIX: &str = "data-";
 /// The backup server of each backend, which leads to the frontend in which requests wait.
 pub(crate) const WAITING_ROOM: &str = "waiting";
-/// The server of each backend for requests that must not be repeated.
+/// The server of each backend for requests that must not be repeated, and can get an interim response.
 pub(crate) const ONCE: &str = "once";
 /// The server through which waiting requests leave an old worker.
 pub(crate) const HANDOVER: &str = "handover";
 pub(crate) const CHALLENGE_PATH: &str = "/.well-known/acme-challenge/";
+
+const LUA: &str = concat!(include_str!("wait.lua"), include_str!("unanswered.lua"), include_str!("discard.lua"));
+
+/// HTTP/2's own default. A stream's buffers hold so much, so it never blocks the others of its connection.
+const SMALL_WINDOW_BYTES: u32 = 65_535;
+/// Allows uploads of 10 MB/s to a client 100 ms away.
+const LARGE_WINDOW_BYTES: u32 = 1 << 20;
 
 /// So many of the longest names fit into a line of the list of certificates.
 const EXCEPTIONS_MAX: usize = 250;
@@ -125,7 +136,7 @@ impl Config {
     pub(crate) fn fall_back(&mut self, name: &Name, last_good: Option<&ServedRoute>, wanted: Option<&Route>) {
         let closed = wanted.filter(|it| it.port.is_none() && (it.allow.is_some() || it.password.is_some())).map(|it| {
             let (domain, path, maintenance) =
-                (it.domain.clone(), it.path.clone(), Some(backend::UNAVAILABLE.to_owned()));
+                (it.domain.clone(), it.path.clone(), Some(delivery::UNAVAILABLE.to_owned()));
             ServedRoute {
                 spec: Route { domain, path, maintenance, https: it.https, ..Route::default() },
                 ..Default::default()
@@ -139,7 +150,7 @@ impl Config {
 
     fn render_as(&self, description: &str, servers: &dyn Fn(&BackendId, &Name) -> Servers) -> Files {
         let mut out = Files::default();
-        let lua = out.file(include_str!("wait.lua").to_owned());
+        let lua = out.file(LUA.to_owned());
         let longest = self.routes.values().map(|it| it.spec.timeout.0).fold(Route::default().timeout.0, Ord::max);
         put!(
             out,
@@ -147,12 +158,14 @@ impl Config {
             description = description,
             socket = ADMIN_SOCKET,
             lua = lua,
+            window_bytes = self.window_bytes(),
             longest_ms = longest.as_millis()
         );
         if !self.exceptions.is_empty() {
             put!(out, "# Exceptions in {CERTIFICATE_LIST}: {}", Digest::of_json(&self.exceptions));
         }
         frontend::http(&mut out, self);
+        backend::unknown(&mut out);
         for (name, route) in &self.routes {
             let servers =
                 route.spec.service.as_ref().map(|it| servers(&BackendId::Route(name.clone()), it)).unwrap_or_default();
@@ -160,6 +173,12 @@ impl Config {
         }
         self.links.render(&mut out, servers);
         out
+    }
+
+    /// One window applies to all of HAProxy's connections. With a large one, a stream that flows both ways can deadlock.
+    fn window_bytes(&self) -> u32 {
+        let has_streams = self.routes.values().any(|route| route.spec.protocol != RouteProtocol::Http);
+        if has_streams { SMALL_WINDOW_BYTES } else { LARGE_WINDOW_BYTES }
     }
 
     /// The expression for the address of a request's client.
@@ -190,4 +209,13 @@ impl Files {
     fn list(&mut self, purpose: &str, items: impl IntoIterator<Item = impl Display>) -> String {
         self.file(items.into_iter().fold(format!("# {purpose}\n"), |text, item| text + &item.to_string() + "\n"))
     }
+}
+
+fn wait_ms(route: &Route) -> u128 {
+    milliseconds(route.wait).min(milliseconds(route.timeout))
+}
+
+/// At least 1, because 0 means no limit to HAProxy.
+fn milliseconds(span: Span) -> u128 {
+    span.0.as_millis().max(1)
 }

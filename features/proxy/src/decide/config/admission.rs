@@ -1,0 +1,61 @@
+//! The rules that decide whether a request gets to the service of its route.
+
+use super::refusal::{Moment, Refusal};
+use super::{Config, Files, ServedRoute, frontend, milliseconds};
+use regrow_model::Name;
+use regrow_model::spec::{Https, RateLimit, Route, RouteProtocol};
+
+pub(super) fn render(out: &mut Files, config: &Config, name: &Name, route: &ServedRoute) {
+    let spec = &route.spec;
+    let moment = moment(spec);
+    if let Some(networks) = &spec.allow {
+        let allowed = out.list("allowed", networks);
+        Refusal::forbidden().render(out, &format!("!{{ {} -m ip -f {allowed} }}", config.client()), moment);
+    }
+    if spec.https == Https::Required && spec.secure_domains().next().is_some() {
+        require_https(out, config, moment);
+    }
+    if let Some(limit) = spec.rate_limit {
+        limit_rate(out, config, limit, moment);
+    }
+    if let Some(digest) = &route.login {
+        let is_wrong = format!(r#"!{{ 'req.fhdr(authorization),word(2," "),sha2,hex' -m str -i {digest} }}"#);
+        Refusal::unauthorized(name.as_str()).render(out, &is_wrong, moment);
+        put!(out, "  http-request del-header authorization");
+    }
+    if let Some(text) = spec.maintenance.as_deref().map(str::trim) {
+        let kind = if text.starts_with('<') { "html" } else { "plain" };
+        let page = out.file(format!("{text}\n"));
+        let action =
+            format!("return status 503 content-type text/{kind};charset=utf-8 file {page} hdr cache-control no-store");
+        Refusal::new("maintenance", action).render(out, "TRUE", moment);
+    }
+}
+
+/// When the route's refusals are sent.
+pub(super) fn moment(route: &Route) -> Moment {
+    if route.protocol != RouteProtocol::Http { Moment::AtOnce } else { Moment::AfterUpload }
+}
+
+fn require_https(out: &mut Files, config: &Config, moment: Moment) {
+    let port = config.https.first().map(|address| address.port()).filter(|port| *port != 443);
+    let port = port.map(|port| format!(":{port}")).unwrap_or_default();
+    let is_plain = if config.trusts_headers() {
+        "{ var(txn.scheme) -m str http }".to_owned()
+    } else {
+        format!("{{ fe_id {} }}", frontend::HTTP_ID)
+    };
+    Refusal::redirect(out, "plain", &format!("https://%[var(txn.host)]{port}"), &is_plain)
+        .render(out, &is_plain, moment);
+}
+
+fn limit_rate(out: &mut Files, config: &Config, limit: RateLimit, moment: Moment) {
+    let period = milliseconds(limit.per);
+    put!(out, "  stick-table type ipv6 size 100k expire {period} store http_req_rate({period})");
+    // One client has a whole /64 of IPv6.
+    put!(out, "  http-request track-sc0 {},ipmask(32,64)", config.client());
+    let seconds = period.div_ceil(1_000);
+    let action =
+        format!(r#"return status 429 content-type text/plain string "Too many requests.\n" hdr retry-after {seconds}"#);
+    Refusal::new("limited", action).render(out, &format!("{{ sc_http_req_rate(0) gt {} }}", limit.requests), moment);
+}
