@@ -118,6 +118,7 @@ regrow apply --wait 1m
 balanced() { on 2 curl -si 10.77.0.1 -H "Host: $1" "${@:2}"; }
 is 403 code http://office.test "${forged[@]}"
 has 'x-forwarded-for: 192.0.2.7' balanced office.test -H 'X-Forwarded-For: 203.0.113.1, 192.0.2.7, 198.51.100.1'
+has 'x-forwarded-for: 2001:db8::1' balanced hasty.test -H 'X-Forwarded-For: [2001:db8::1]:4711, 198.51.100.1:80'
 for chain in '192.0.2.7, 203.0.113.1' '192.0.2.7, unknown'; do has 403 balanced office.test -H "X-Forwarded-For: $chain"; done
 has web- balanced shop.test -H 'X-Forwarded-Proto: https'
 is 308 code http://shop.test -H 'X-Forwarded-Proto: https'

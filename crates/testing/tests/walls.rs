@@ -53,7 +53,7 @@ const BANNED: [(&str, &str); 15] = [
 
 /// Sources with a `read_to_string`: of files that the kernel or Regrow itself writes, and of what programs say. What people
 /// save is read through `text`, which knows byte-order marks and other encodings.
-const READS_OWN_FILES: [&str; 22] = [
+const READS_OWN_FILES: [&str; 23] = [
     "crates/agent/src/folder.rs",
     "crates/agent/src/hangup.rs",
     "crates/agent/src/requests.rs",
@@ -76,6 +76,7 @@ const READS_OWN_FILES: [&str; 22] = [
     "features/database/src/manager/postgres/transfer.rs",
     "features/etcd-api/src/cli/store/relocate.rs",
     "features/etcd-api/src/cli/store/restore.rs",
+    "features/proxy/src/client/haproxy/old_workers.rs",
 ];
 
 /// Crates that a pure crate may not depend on.

@@ -1,7 +1,7 @@
 //! Domains and HTTPS, and the calls of instances to services.
 //!
 //! **Flow.** On each node of `proxy`, and on each whose instances call services, the supervisor runs HAProxy. It reloads
-//! it when routes or these services change. Endpoints and certificates go
+//! it when routes or these services change. Domains, endpoints and certificates go
 //! through its runtime socket. The node reports its problems and its draining instances to the store. The leader obtains the
 //! certificates. Design: `docs/design/0067-proxy.md`.
 //!
@@ -67,6 +67,7 @@ pub fn start(agent: &Agent, routing: RoutingWatch) -> (Feature, Arc<Proxy>) {
             Task::new("proxy", supervisor.clone(), tasks::supervisor::run).every(idle).on_change(gap),
             Task::new("proxy-endpoints", proxy.clone(), tasks::endpoints::run).every(idle),
             Task::new("proxy-failover", proxy.clone(), tasks::failover::run).every(idle),
+            Task::new("proxy-old-workers", proxy.clone(), tasks::old_workers::run).every(idle),
             Task::new("proxy-report", proxy.clone(), tasks::report::run).every(idle).on_change(gap),
             Task::new("proxy-traffic", proxy.clone(), tasks::traffic::run).every(idle),
             Task::new("proxy-canaries", proxy.clone(), tasks::canaries::run)

@@ -4,6 +4,7 @@ pub(crate) mod canaries;
 pub(crate) mod certificates;
 pub(crate) mod endpoints;
 pub(crate) mod failover;
+pub(crate) mod old_workers;
 pub(crate) mod report;
 pub(crate) mod supervisor;
 pub(crate) mod traffic;

@@ -1,7 +1,7 @@
 //! HAProxy's files. They are in memory, so no private key reaches a disk, and a full disk does not stop a reload.
 
 use super::Sockets;
-use crate::decide::config::Files;
+use crate::decide::config::{Files, Map};
 use regrow_node::secrets::MemoryFolder;
 use regrow_node::{owner, program};
 use std::fs::{self, Permissions};
@@ -94,6 +94,10 @@ impl Folder {
         self.write(main, &files.main)
     }
 
+    pub(crate) fn write_map(&self, map: &Map) -> Result<(), String> {
+        self.write(map.file, &(map.lines.join("\n") + "\n"))
+    }
+
     /// Removes the other files with this prefix. One that stays is removed the next time.
     pub(crate) fn retain(&self, prefix: &str, is_kept: impl Fn(&str) -> bool) {
         for entry in fs::read_dir(&self.path).into_iter().flatten().flatten() {
@@ -106,6 +110,10 @@ impl Folder {
     /// Lets HAProxy check a configuration, with the rights that it runs with.
     pub(crate) async fn check(&self, files: &Files) -> Result<(), CheckError> {
         self.write_files(CHECKED_FILE, files).map_err(CheckError::Failed)?;
+        // Their contents are of checked types. Those of a running HAProxy must stay.
+        for map in files.maps.iter().filter(|map| !self.has(map.file)) {
+            self.write_map(map).map_err(CheckError::Failed)?;
+        }
         let mut command = program::command("haproxy");
         command.args(["-W", "-c", "-f", CHECKED_FILE]).current_dir(&self.path);
         if let Some((user, group)) = self.owner {

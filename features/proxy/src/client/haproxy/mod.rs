@@ -1,6 +1,7 @@
 //! The HAProxy of this node: its files, its ports, its process and its sockets.
 
 mod folder;
+pub(crate) mod old_workers;
 pub(crate) mod ports;
 mod process;
 mod sockets;

@@ -1,16 +1,19 @@
 //! Commands to the current worker, and through the master to old ones. Source: HAProxy management guide, sections 9.3 and 9.4.
 
 use crate::decide::backend_id::BackendId;
-use crate::decide::config::{ACCOUNT_MAP, ADMIN_SOCKET, CERTIFICATE_LIST, MASTER_SOCKET};
+use crate::decide::config::{ACCOUNT_MAP, ADMIN_SOCKET, CERTIFICATE_LIST, MASTER_SOCKET, Map};
 use crate::decide::session::Session;
 use crate::decide::stat::{self, Stat};
 use regrow_model::observed::{WorldError, WorldErrorKind};
 use regrow_node::haproxy;
 use regrow_text::Secret;
+use std::collections::BTreeSet;
 use std::path::Path;
 
 /// So many commands fit into HAProxy's buffer for one line.
 const COMMANDS_AT_ONCE: usize = 100;
+/// So many of a map's longest lines fit into that buffer too.
+const MAP_LINES_AT_ONCE: usize = 20;
 
 #[derive(Clone, PartialEq)]
 pub(crate) struct Sockets {
@@ -86,7 +89,14 @@ impl Sockets {
         Ok(())
     }
 
-    async fn old_workers(&self) -> Result<Vec<u32>, WorldError> {
+    /// `None`: that old worker has exited.
+    pub(super) async fn old_connections(&self, pid: u32) -> Option<u64> {
+        let info = ask(&self.master, &format!("@!{pid} show info; quit")).await.ok()?;
+        info.lines().find_map(|line| line.strip_prefix("CurrConns: ")?.parse().ok())
+    }
+
+    /// Their process ids, the newest first.
+    pub(super) async fn old_workers(&self) -> Result<Vec<u32>, WorldError> {
         let processes = haproxy::ask(&self.master, "show proc; quit").await?;
         let Some((_, workers)) = processes.split_once("# workers") else {
             return Err(WorldError { kind: WorldErrorKind::Other, text: unexpected(&processes) });
@@ -99,9 +109,34 @@ impl Sockets {
         self.tell(&[format!("set map {ACCOUNT_MAP} thumbprint {thumbprint}")]).await
     }
 
+    /// Replaces the contents of a map in one step.
+    pub(crate) async fn replace_map(&self, Map { file, lines }: &Map) -> Result<(), String> {
+        let prepared = ask(&self.admin, &format!("prepare map {file}")).await?;
+        let version = prepared.strip_prefix("New version created: ").ok_or_else(|| unexpected(&prepared))?;
+        let add = format!("add map @{version} {file}");
+        for batch in lines.chunks(MAP_LINES_AT_ONCE) {
+            let answer = haproxy::ask_with(&self.admin, &add, &batch.join("\n")).await.map_err(|error| error.text)?;
+            if !answer.is_empty() {
+                return Err(unexpected(&answer));
+            }
+        }
+        self.tell(&[format!("commit map @{version} {file}")]).await
+    }
+
+    /// The files of the certificates that the worker serves.
+    pub(crate) async fn certificates(&self) -> Result<BTreeSet<String>, String> {
+        let listing = ask(&self.admin, &format!("show ssl crt-list {CERTIFICATE_LIST}")).await?;
+        let entries = listing.strip_prefix(&format!("# {CERTIFICATE_LIST}")).ok_or_else(|| unexpected(&listing))?;
+        Ok(entries.lines().filter_map(|entry| entry.split_whitespace().next()).map(str::to_owned).collect())
+    }
+
+    pub(crate) async fn remove_certificate(&self, file: &str) -> Result<(), String> {
+        expect("deleted", ask(&self.admin, &format!("del ssl crt-list {CERTIFICATE_LIST} {file}")).await?)?;
+        expect("deleted", ask(&self.admin, &format!("del ssl cert {file}")).await?)
+    }
+
     /// Adds or replaces the certificate for the names in `filters`.
     pub(crate) async fn set_certificate(&self, file: &str, filters: &str, pem: &Secret) -> Result<(), String> {
-        let expect = |word, answer: String| if answer.contains(word) { Ok(()) } else { Err(unexpected(&answer)) };
         let send = async |command: String, payload: &str| {
             haproxy::ask_with(&self.admin, &command, payload).await.map_err(|it| it.text)
         };
@@ -122,6 +157,10 @@ impl Sockets {
 
 async fn ask(socket: &str, command: &str) -> Result<String, String> {
     haproxy::ask(socket, command).await.map_err(|error| error.text)
+}
+
+fn expect(word: &str, answer: String) -> Result<(), String> {
+    if answer.contains(word) { Ok(()) } else { Err(unexpected(&answer)) }
 }
 
 fn table(answer: &str) -> Result<Vec<Stat>, String> {

@@ -1,7 +1,7 @@
 //! The rules that decide whether a request gets to the service of its route.
 
 use super::refusal::{Moment, Refusal};
-use super::{Config, Files, ServedRoute, frontend, milliseconds};
+use super::{Config, Files, PEERS, ServedRoute, frontend, milliseconds};
 use regrow_model::Name;
 use regrow_model::spec::{Https, RateLimit, Route, RouteProtocol};
 
@@ -51,7 +51,7 @@ fn require_https(out: &mut Files, config: &Config, moment: Moment) {
 
 fn limit_rate(out: &mut Files, config: &Config, limit: RateLimit, moment: Moment) {
     let period = milliseconds(limit.per);
-    put!(out, "  stick-table type ipv6 size 100k expire {period} store http_req_rate({period})");
+    put!(out, "  stick-table type ipv6 size 100k expire {period} store http_req_rate({period}) peers {PEERS}");
     // One client has a whole /64 of IPv6.
     put!(out, "  http-request track-sc0 {},ipmask(32,64)", config.client());
     let seconds = period.div_ceil(1_000);

@@ -1,15 +1,16 @@
 //! The listeners, and the choice of a route. It is a lookup in a tree, so its cost does not grow with the routes.
 
-use super::{ACCOUNT_MAP, BackendId, CERTIFICATE_LIST, CHALLENGE_PATH, Config, Files};
-use regrow_model::Domain;
-use regrow_model::spec::RouteMatch;
-use std::collections::BTreeMap;
+use super::maps::{BY_DOMAIN, BY_PATH, CHALLENGES};
+use super::{ACCOUNT_MAP, CERTIFICATE_LIST, CHALLENGE_PATH, Config, Files};
 use std::net::SocketAddr;
 
 /// Most trusted proxies that a request may have passed.
 const HOPS_MAX: usize = 4;
 /// The id of the frontend without TLS, which is cheaper to compare than its name. The detours have 1 and 2.
 pub(super) const HTTP_ID: u8 = 3;
+
+/// The keys under which a request's domain is looked up: its name, the wildcard above it, and `*`.
+const DOMAIN_KEYS: [&str; 3] = ["var(txn.host)", "var(txn.host),regsub(^[^.]+,*)", "str(*)"];
 
 pub(super) fn http(out: &mut Files, config: &Config) {
     let tls = format!(" ssl crt-list {CERTIFICATE_LIST} strict-sni alpn h2,http/1.1");
@@ -27,11 +28,20 @@ pub(super) fn http(out: &mut Files, config: &Config) {
         log(out, &request, config.client());
         put!(out, "  http-request set-var(txn.host) req.hdr(host),field(1,:/),rtrim(.),lower");
         forwarded(out, config, scheme);
-        challenge(out, config);
-        let route = choose_route(out, config);
+        challenge(out);
+        if config.has_paths() {
+            find_route_by_path(out);
+        }
         // An old worker takes no commands, so its servers are outdated. It passes new requests to the current one.
         put!(out, "  use_backend successor:{scheme} if {{ stopping }}");
-        put!(out, "  use_backend %[{route}]");
+        if config.has_paths() {
+            put!(out, "  use_backend %[var(txn.route)]");
+        } else {
+            // A variable would cost a hundredth of a whole request, which is more than a second lookup.
+            for key in DOMAIN_KEYS {
+                put!(out, "  use_backend %[{key},map({BY_DOMAIN})] if {{ {key},map({BY_DOMAIN}) -m found }}");
+            }
+        }
         put!(out, "  default_backend unknown\n");
         put!(out, "backend successor:{scheme}");
         put!(out, "  http-request set-log-level silent");
@@ -64,6 +74,8 @@ fn forwarded(out: &mut Files, config: &Config, scheme: &str) {
     if config.trusts_headers() {
         let trusted = out.list("trusted", &config.settings.trusted);
         let header = config.settings.client_header.as_ref().map_or("x-forwarded-for", |it| it.as_str());
+        // Some load balancers add the client's port, which HAProxy understands only behind an IPv4 address.
+        put!(out, r"  http-request replace-value {header} '^\[(.*)\](:[0-9]+)?$' '\1'");
         put!(out, "  http-request set-var(txn.client) src");
         for hop in 1..=HOPS_MAX {
             let is_trusted = format!("{{ var(txn.client) -m ip -f {trusted} }}");
@@ -91,59 +103,24 @@ fn forwarded(out: &mut Files, config: &Config, scheme: &str) {
 
 /// The answer to an HTTP challenge is its token and the account's thumbprint, so a node needs to know nothing of an order.
 /// It comes by HTTPS if a CDN has redirected the authority.
-fn challenge(out: &mut Files, config: &Config) {
-    let ordered =
-        config.routes.values().filter(|it| it.spec.certificate.is_none()).flat_map(|it| it.spec.secure_domains());
-    let domains = out.list("domains with challenges", ordered.filter(|domain| !domain.is_private()));
+fn challenge(out: &mut Files) {
     let answer = format!("%[path,field(-1,/)].%[str(thumbprint),map({ACCOUNT_MAP})]");
     let is_token = format!("{{ path_reg '^{CHALLENGE_PATH}[-_A-Za-z0-9]+$' }}");
-    let is_challenge = format!("{{ path_beg {CHALLENGE_PATH} }} {{ var(txn.host) -m str -f {domains} }} {is_token}");
+    let is_challenge =
+        format!("{{ path_beg {CHALLENGE_PATH} }} {{ var(txn.host),map({CHALLENGES}) -m found }} {is_token}");
     put!(out, "  http-request return status 200 content-type text/plain lf-string {answer} if {is_challenge}");
 }
 
-/// Returns the expression for a request's backend. The first map leads from a domain to its backend, or, if it has routes by
-/// path, to its key in the second.
-fn choose_route(out: &mut Files, config: &Config) -> String {
-    let mut domains: BTreeMap<Domain, BTreeMap<String, String>> = BTreeMap::new();
-    for (name, route) in &config.routes {
-        for claim in route.spec.claims() {
-            if let RouteMatch::Path(domain, path) = claim {
-                domains.entry(domain).or_default().insert(path, BackendId::Route(name.clone()).to_string());
-            }
-        }
+/// Sets `txn.route` to the request's backend.
+fn find_route_by_path(out: &mut Files) {
+    for key in DOMAIN_KEYS {
+        put!(out, "  http-request set-var(txn.route) {key},map({BY_DOMAIN}) unless {{ var(txn.route) -m found }}");
     }
-    let (mut by_domain, mut by_path) = (Vec::new(), Vec::new());
-    for (domain, paths) in &domains {
-        match paths.get("").filter(|_| paths.len() == 1) {
-            Some(backend) => by_domain.push(format!("{domain} {backend}")),
-            None => {
-                by_domain.push(format!("{domain} /{domain}"));
-                by_path.extend(paths.iter().rev().map(|(path, backend)| format!("/{domain}{path}/ {backend}")));
-            }
-        }
-    }
-    let by_domain = out.list("routes by domain", by_domain);
-    let of_domain = format!("var(txn.host),map({by_domain})");
-    let has_wildcards = domains.keys().any(Domain::is_wildcard);
-    // A variable costs a hundredth of a whole request.
-    if !has_wildcards && by_path.is_empty() {
-        return of_domain;
-    }
-    put!(out, "  http-request set-var(txn.route) {of_domain}");
-    if has_wildcards {
-        for key in ["var(txn.host),regsub(^[^.]+,*)", "str(*)"] {
-            put!(out, "  http-request set-var(txn.route) {key},map({by_domain}) unless {{ var(txn.route) -m found }}");
-        }
-    }
-    if !by_path.is_empty() {
-        // `/%61dmin`, `//admin`, `/ADMIN;x` and `/a/../admin` are `/admin` to some apps, and must not get around its password.
-        let normalized = r#"'path,url_dec,lower,concat(/),regsub("[/;\x23\x5c]+",/,g)'"#;
-        let by_path = out.list("routes by path", by_path);
-        put!(out, "  acl has_paths var(txn.route) -m beg /");
-        put!(out, "  http-request set-var(txn.path) {normalized} if has_paths");
-        put!(out, "  http-request deny status 400 if has_paths !{{ var(txn.path) -m beg / }}");
-        put!(out, "  http-request deny status 400 if has_paths {{ var(txn.path) -m sub /../ /./ }}");
-        put!(out, "  http-request set-var(txn.route) var(txn.route),concat(,txn.path),map_beg({by_path}) if has_paths");
-    }
-    "var(txn.route)".to_owned()
+    // `/%61dmin`, `//admin`, `/ADMIN;x` and `/a/../admin` are `/admin` to some apps, and must not get around its password.
+    let normalized = r#"'path,url_dec,lower,concat(/),regsub("[/;\x23\x5c]+",/,g)'"#;
+    put!(out, "  acl has_paths var(txn.route) -m beg /");
+    put!(out, "  http-request set-var(txn.path) {normalized} if has_paths");
+    put!(out, "  http-request deny status 400 if has_paths !{{ var(txn.path) -m beg / }}");
+    put!(out, "  http-request deny status 400 if has_paths {{ var(txn.path) -m sub /../ /./ }}");
+    put!(out, "  http-request set-var(txn.route) var(txn.route),concat(,txn.path),map_beg({BY_PATH}) if has_paths");
 }

@@ -15,9 +15,11 @@ mod backend;
 mod delivery;
 mod frontend;
 mod links;
+mod maps;
 mod refusal;
 
 pub(crate) use links::Links;
+pub(crate) use maps::Map;
 
 use super::backend_id::BackendId;
 use super::rotation::Servers;
@@ -45,6 +47,7 @@ pub(crate) const ONCE: &str = "once";
 pub(crate) const HANDOVER: &str = "handover";
 pub(crate) const CHALLENGE_PATH: &str = "/.well-known/acme-challenge/";
 
+const PEERS: &str = "workers";
 const LUA: &str = concat!(include_str!("wait.lua"), include_str!("unanswered.lua"), include_str!("discard.lua"));
 
 /// HTTP/2's own default. A stream's buffers hold so much, so it never blocks the others of its connection.
@@ -55,7 +58,7 @@ const LARGE_WINDOW_BYTES: u32 = 1 << 20;
 /// So many of the longest names fit into a line of the list of certificates.
 const EXCEPTIONS_MAX: usize = 250;
 
-/// All that only a reload can change.
+/// What HAProxy is to serve, other than endpoints and certificates.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Config {
     pub(crate) settings: Proxy,
@@ -85,12 +88,13 @@ pub(crate) struct Files {
     pub(crate) main: String,
     /// Named after their contents, so that writing them changes nothing for an older configuration.
     pub(crate) data: BTreeMap<String, String>,
+    pub(crate) maps: Vec<Map>,
 }
 
 impl Config {
     /// The files with the current servers. HAProxy reports [`Config::digest`] as its description.
     pub(crate) fn render(&self, servers: impl Fn(&BackendId, &Name) -> Servers) -> Files {
-        self.render_as(&self.digest(), &servers)
+        Files { maps: self.maps(), ..self.render_as(&self.digest(), &servers) }
     }
 
     /// Differs exactly when a reload is needed, also after an upgrade of Regrow.
@@ -159,10 +163,15 @@ impl Config {
             socket = ADMIN_SOCKET,
             lua = lua,
             window_bytes = self.window_bytes(),
+            keep_alive = self.keep_alive(),
             longest_ms = longest.as_millis()
         );
         if !self.exceptions.is_empty() {
             put!(out, "# Exceptions in {CERTIFICATE_LIST}: {}", Digest::of_json(&self.exceptions));
+        }
+        if self.routes.values().any(|route| route.spec.rate_limit.is_some()) {
+            put!(out, "# At a reload, the old worker passes the counters of rate limits to the new one.");
+            put!(out, "peers {PEERS}\n  bind unix@run/peers\n  server local\n");
         }
         frontend::http(&mut out, self);
         backend::unknown(&mut out);
@@ -181,6 +190,11 @@ impl Config {
         if has_streams { SMALL_WINDOW_BYTES } else { LARGE_WINDOW_BYTES }
     }
 
+    /// A CDN or load balancer must close an idle connection first, or it loses a request to our close. Cloudflare waits 15 minutes.
+    fn keep_alive(&self) -> &'static str {
+        if self.settings.trusted.is_empty() { "2m" } else { "16m" }
+    }
+
     /// The expression for the address of a request's client.
     fn client(&self) -> &'static str {
         if self.trusts_headers() { "var(txn.client)" } else { "src" }
@@ -195,7 +209,7 @@ impl Files {
     /// A configuration that does nothing but load one certificate.
     pub(crate) fn with_certificate(file: &str) -> Files {
         let main = format!("frontend check\n  timeout client 1s\n  bind unix@run/check ssl crt {file}\n");
-        Files { main, data: BTreeMap::new() }
+        Files { main, ..Files::default() }
     }
 
     /// Adds a file, and returns its name.

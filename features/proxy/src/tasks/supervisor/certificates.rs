@@ -1,6 +1,6 @@
 //! Brings certificates and the account's thumbprint to HAProxy: into files for its next start, and through its socket for now.
 
-use crate::client::haproxy::{CheckError, Folder, Sockets};
+use crate::client::haproxy::{CheckError, Folder};
 use crate::decide::config::{ACCOUNT_MAP, CERTIFICATE_LIST, Config, Files};
 use regrow_agent::Agent;
 use regrow_control::features::route;
@@ -17,8 +17,8 @@ const CHECKED_FILE: &str = "certificate-check.pem";
 pub(super) struct Certificates {
     /// The digest of each chain that is in its file.
     written: BTreeMap<Domain, Digest>,
-    /// Those that the worker may lack, with their keys.
-    unsent: BTreeMap<Domain, Secret>,
+    /// Those of which the worker may have an earlier version.
+    unsent: BTreeSet<Domain>,
     thumbprint: String,
 }
 
@@ -59,16 +59,27 @@ impl Certificates {
         folder.write(CERTIFICATE_LIST, &lines.collect::<String>())
     }
 
-    /// `false`: HAProxy must be reloaded instead.
-    pub(super) async fn send(&mut self, sockets: &Sockets, config: &Config) -> bool {
-        let sent = async {
-            sockets.set_thumbprint(&self.thumbprint).await?;
-            for (domain, pem) in self.unsent.iter().filter(|_| !config.https.is_empty()) {
-                sockets.set_certificate(&file(domain), &config.filters(domain), pem).await?;
+    /// Gives the worker the certificates of this configuration, and removes all others.
+    pub(super) async fn send(&mut self, folder: &Folder, config: &Config) -> Result<(), String> {
+        let sockets = folder.sockets();
+        sockets.set_thumbprint(&self.thumbprint).await?;
+        if config.https.is_empty() {
+            return Ok(());
+        }
+        let mut unwanted = sockets.certificates().await?;
+        for domain in config.secure_domains() {
+            let file = file(domain);
+            let is_current = unwanted.remove(&file) && !self.unsent.contains(domain);
+            if !is_current && let Ok(pem) = folder.read(&file) {
+                let pem = Secret::new(String::from_utf8_lossy(&pem).into_owned());
+                sockets.set_certificate(&file, &config.filters(domain), &pem).await?;
             }
-            Ok::<_, String>(())
-        };
-        sent.await.map(|()| self.mark_loaded()).inspect_err(|why| tracing::warn!("{why}; reloading it")).is_ok()
+        }
+        for file in unwanted {
+            sockets.remove_certificate(&file).await?;
+        }
+        self.mark_loaded();
+        Ok(())
     }
 
     pub(super) fn mark_loaded(&mut self) {
@@ -100,7 +111,7 @@ impl Certificates {
         }
         folder.write(&file, pem.expose())?;
         self.written.insert(domain.clone(), digest);
-        self.unsent.insert(domain.clone(), pem);
+        self.unsent.insert(domain.clone());
         Ok(())
     }
 }

@@ -10,7 +10,7 @@ pub(crate) use certificates::thumbprint;
 
 use crate::Proxy;
 use crate::client::haproxy::{self, Folder, MAIN_FILE, Master, Sockets, Worker};
-use crate::decide::config::{Config, DATA_PREFIX, Links};
+use crate::decide::config::{Config, DATA_PREFIX, Links, Map};
 use crate::decide::rotation::Rotation;
 use certificates::Certificates;
 use regrow_agent::Ticker;
@@ -38,6 +38,8 @@ pub(crate) struct Supervisor {
     /// Opened when there is a route, or was one.
     master: Option<Master>,
     loaded: Config,
+    /// Those that the worker is known to have.
+    maps: Vec<Map>,
     checks: RouteChecks,
     certificates: Certificates,
     /// The links of the last round, and whether HAProxy has them.
@@ -89,8 +91,17 @@ fn wanted(view: &View, node: &Name, known: Option<(Inputs, Digest)>) -> Option<(
 
 impl Supervisor {
     pub(crate) fn new(proxy: Arc<Proxy>) -> Supervisor {
-        let (loaded, checks, certificates) = Default::default();
-        Supervisor { proxy, master: None, loaded, checks, certificates, links: None, retry_at: None, is_halting: false }
+        Supervisor {
+            proxy,
+            master: None,
+            loaded: Config::default(),
+            maps: Vec::new(),
+            checks: RouteChecks::default(),
+            certificates: Certificates::default(),
+            links: None,
+            retry_at: None,
+            is_halting: false,
+        }
     }
 
     /// Stops HAProxy if it runs, and removes its files.
@@ -189,16 +200,34 @@ impl Supervisor {
         config.links = links;
         self.certificates.list(&folder, &mut config)?;
         let is_loaded = is_attached && worker.is_some_and(|worker| worker.config == config.digest());
-        if !is_loaded || !self.certificates.send(&sockets, &config).await {
+        if !is_loaded {
+            return self.load(&folder, config).await;
+        }
+        if let Err(why) = self.send(&folder, &config).await {
+            tracing::warn!("{why}; reloading it");
             return self.load(&folder, config).await;
         }
         if config != self.loaded {
-            // A route has another service, which needs no reload.
+            // A route has other domains or another service, which needs no reload.
             self.remember(&folder, config)?;
             let mut rotation = proxy.rotation.lock().await;
             *rotation = None;
             self.attach(&mut rotation, &sockets, &sockets.worker().await?).await?;
         }
+        Ok(())
+    }
+
+    /// Changes the certificates and the domains of the running worker.
+    async fn send(&mut self, folder: &Folder, config: &Config) -> Result<(), String> {
+        self.certificates.send(folder, config).await?;
+        let before = std::mem::take(&mut self.maps);
+        let maps = config.maps();
+        for map in maps.iter().filter(|map| !before.contains(map)) {
+            tracing::debug!("replacing HAProxy's {}", map.file);
+            folder.write_map(map)?;
+            folder.sockets().replace_map(map).await?;
+        }
+        self.maps = maps;
         Ok(())
     }
 
@@ -239,6 +268,8 @@ impl Supervisor {
             let sources = proxy.sources(&resolve);
             config.render(|backend, service| sources.servers(backend, service))
         };
+        self.maps.clear();
+        files.maps.iter().try_for_each(|map| folder.write_map(map))?;
         folder.write_files(MAIN_FILE, &files)?;
         // Before the reload: an agent that is killed during it must know the new ports as HAProxy's own.
         let before = self.remember(folder, config)?;
@@ -256,6 +287,7 @@ impl Supervisor {
         }
         self.certificates.mark_loaded();
         folder.retain(DATA_PREFIX, |name| files.data.contains_key(name));
+        self.maps = files.maps;
         *rotation = None;
         self.attach(&mut rotation, &sockets, &sockets.worker().await?).await
     }
