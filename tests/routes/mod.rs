@@ -48,6 +48,7 @@ scenarios! {
     a_failure_closes_open_connections: "failover.sh" on 3 needs PROXY, "iptables";
     unusual_requests_have_the_same_result: "compare.sh" on 1 needs PROXY, PYTHON, "caddy";
     a_post_is_sent_once: "once.sh" on 1 needs PROXY;
+    a_slow_client_holds_no_worker: "buffer.sh" on 1 needs PROXY;
     a_change_disturbs_no_other_route: "reloads.sh" on 1 needs PROXY;
 }
 

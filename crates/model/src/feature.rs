@@ -96,10 +96,12 @@ pub enum Feature {
     Roles,
     /// `databases` of an app.
     Databases,
+    /// The keys of [`spec::Route::has_options`].
+    RouteOptions,
 }
 
 impl Feature {
-    const ALL: [Feature; 43] = [
+    const ALL: [Feature; 44] = [
         Feature::CheckHeaders,
         Feature::CheckUser,
         Feature::NodeGoal,
@@ -143,6 +145,7 @@ impl Feature {
         Feature::DataBackups,
         Feature::Roles,
         Feature::Databases,
+        Feature::RouteOptions,
     ];
 
     /// Its name in records and messages.
@@ -179,6 +182,7 @@ impl Feature {
             Feature::DataBackups => "backups",
             Feature::Roles => "primary, check.port, switchover, rebuild_lost_after",
             Feature::Databases => "databases",
+            Feature::RouteOptions => "buffer, sticky, headers and more keys of routes",
             Feature::Decrypt => "deploy.decrypt",
             Feature::BudgetScope => "governor.budget.scope",
             Feature::CommitArchive => "commit archive",
@@ -237,6 +241,7 @@ impl Feature {
             | Feature::DataBackups
             | Feature::Roles
             | Feature::Databases
+            | Feature::RouteOptions
             | Feature::LogOptions
             | Feature::ContainerSettings
             | Feature::StoreReplace => node.features.contains(self.as_str()),
@@ -254,7 +259,7 @@ impl Feature {
     pub fn used_by(record: &Record) -> BTreeSet<Feature> {
         match record {
             Record::DesiredService(_, service) => Feature::of_service(&service.spec),
-            Record::DesiredRoute(..) => [Feature::Routes].into(),
+            Record::DesiredRoute(_, route) => Feature::of_route(&route.spec),
             Record::Cluster(cluster) => {
                 let announces = cluster.notify.values().any(|target| target.wants(spec::Topic::Deployed));
                 let used = [
@@ -291,7 +296,7 @@ impl Feature {
                     Definition::Group { spec, .. } => Feature::of_group(spec),
                     Definition::Machines { spec, .. } => Feature::of_machines(spec),
                     Definition::Job { spec, .. } => Feature::of_job(spec),
-                    Definition::Route(_) => [Feature::Routes].into(),
+                    Definition::Route(route) => Feature::of_route(route),
                     _ => BTreeSet::new(),
                 });
                 used.chain((!release.settings.is_default()).then_some(Feature::AppSettings)).collect()
@@ -309,6 +314,10 @@ impl Feature {
             ]
         });
         used.flatten().chain(service.primary.as_ref().map(|_| Feature::Roles)).collect()
+    }
+
+    fn of_route(route: &spec::Route) -> BTreeSet<Feature> {
+        [Feature::Routes].into_iter().chain(route.has_options().then_some(Feature::RouteOptions)).collect()
     }
 
     fn of_deploy(deploy: &desired::Deploy) -> BTreeSet<Feature> {

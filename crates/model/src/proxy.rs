@@ -8,8 +8,14 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The name under which HAProxy's output is kept, as if it were a group.
 pub const LOG_NAME: &str = "regrow-proxy";
 
+/// The same for the process that buffers bodies.
+pub const BUFFER_LOG_NAME: &str = "regrow-proxy-buffer";
+
 /// The proxy's part of the data folder.
 pub const FOLDER: &str = "proxy";
+
+/// The part of the data folder for the process that buffers bodies.
+pub const BUFFER_FOLDER: &str = "proxy-buffer";
 
 /// The proxy on a node, written by that node: `/regrow/observed/proxy/<node>`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -9,6 +9,7 @@
 //! and affects no other.
 
 mod api;
+pub mod buffer;
 pub mod cli;
 mod client;
 mod decide;

@@ -77,6 +77,7 @@ pub fn apply(view: &View, resolved: &Resolved, cause: &CauseId, now: Time) -> Ap
     cluster::apply(view, resolved, network::resolve(view, &resolved.spec.network), cause, now, &mut applied);
     edition::apply(view, &resolved.spec, &mut applied);
     let mut definitions = resolved.definitions();
+    edition::complete_routes(view, &resolved.spec, &mut definitions);
     for (object, definition) in &mut definitions {
         define::keep_folder(view, &object.name, definition);
         applied.define(view, object, definition, cause, now);

@@ -37,6 +37,8 @@ pub struct Rules {
     pub surge: bool,
     /// The default of a group's `backup`.
     pub backups: bool,
+    /// The defaults of a route's `buffer` and `forwarded_headers`.
+    pub route_defaults: bool,
 }
 
 /// A number that names no edition.
@@ -59,6 +61,7 @@ impl Edition {
                 compose_defaults: true,
                 surge: true,
                 backups: true,
+                route_defaults: true,
             },
         }
     }

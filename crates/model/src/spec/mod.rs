@@ -81,7 +81,9 @@ pub use placement::{NodeSelector, Placement};
 pub use pool::Pool;
 pub use proxy::{Acme, DnsHook, Proxy};
 pub use replica::Replica;
-pub use route::{Https, OwnCertificate, Password, RateLimit, Route, RouteMatch, RouteProtocol};
+pub use route::{
+    Buffering, ForwardedHeaders, Https, OwnCertificate, Password, RateLimit, Route, RouteMatch, RouteProtocol,
+};
 pub use route_text::{HeaderName, Network, PathPrefix, RawLine, RedirectUrl};
 pub use scaling::{LoadQuery, Scaling, ScheduledTarget};
 pub use schedule::{Misfire, Overlap, Schedule};

@@ -1,6 +1,6 @@
 //! `routes:` — from a domain and path, or from a TCP port, to a service.
 
-use super::{Network, PathPrefix, RawLine, RedirectUrl};
+use super::{ByteSize, Network, PathPrefix, RawLine, RedirectUrl};
 use crate::duration::Span;
 use crate::{Domain, Name};
 use schemars::JsonSchema;
@@ -56,6 +56,16 @@ pub struct Route {
     /// Answers every request with 503 and this text, which is HTML if it begins with `<`. At most 12 KiB.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub maintenance: Option<String>,
+    /// What the proxy receives before it passes it on, so that a slow client holds no worker of the service.
+    /// Default: `requests` in edition 2 or with `max_body`, otherwise `off`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub buffer: Option<Buffering>,
+    /// Responds with 413 to a request with a larger body. Default: no limit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_body: Option<ByteSize>,
+    /// The headers about the client that the service gets. Default: `full` in edition 2, otherwise `basic`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub forwarded_headers: Option<ForwardedHeaders>,
     /// While a node gets more requests a second than this, it logs only those that fail. Default 100.
     pub log_rate: u32,
     /// More lines for its backend in HAProxy's configuration.
@@ -82,6 +92,9 @@ impl Default for Route {
             password: None,
             rate_limit: None,
             maintenance: None,
+            buffer: None,
+            max_body: None,
+            forwarded_headers: None,
             log_rate: 100,
             haproxy: Vec::new(),
         }
@@ -107,6 +120,35 @@ pub enum RouteProtocol {
     Http2,
     /// The same as `http2`.
     Grpc,
+}
+
+impl RouteProtocol {
+    /// Whether a request and its response can be streams that flow at the same time.
+    pub fn is_http2(self) -> bool {
+        matches!(self, RouteProtocol::Http2 | RouteProtocol::Grpc)
+    }
+}
+
+/// The messages that the proxy buffers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum Buffering {
+    /// The service gets each byte as it arrives.
+    Off,
+    /// The service gets a request when its whole body has arrived.
+    Requests,
+    /// The proxy also reads each response as fast as the service sends it.
+    All,
+}
+
+/// The headers about the client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum ForwardedHeaders {
+    /// `X-Forwarded-For` and `X-Forwarded-Proto`.
+    Basic,
+    /// Also `X-Forwarded-Host` and `X-Real-IP`.
+    Full,
 }
 
 /// Whether clients must use HTTPS.
@@ -175,6 +217,32 @@ impl Route {
     /// Its path without the last slash: empty for the whole domain.
     pub fn prefix(&self) -> &str {
         self.path.as_ref().map_or("", |path| path.as_str().trim_end_matches('/'))
+    }
+
+    /// Sets the keys that [`crate::app::Rules::route_defaults`] stands for, unless the spec has them.
+    pub fn apply_edition_defaults(&mut self) {
+        if self.port.is_some() || self.service.is_none() {
+            return;
+        }
+        self.forwarded_headers.get_or_insert(ForwardedHeaders::Full);
+        if !self.protocol.is_http2() {
+            self.buffer.get_or_insert(Buffering::Requests);
+        }
+    }
+
+    /// What the proxy buffers. Only a buffer can enforce `max_body` on a body of unknown length.
+    pub fn buffering(&self) -> Buffering {
+        match (self.buffer, self.max_body) {
+            _ if self.service.is_none() => Buffering::Off,
+            (Some(buffer), _) => buffer,
+            (None, Some(_)) => Buffering::Requests,
+            (None, None) => Buffering::Off,
+        }
+    }
+
+    /// Whether it has a key that the first release with routes does not know.
+    pub fn has_options(&self) -> bool {
+        self.buffer.is_some() || self.max_body.is_some() || self.forwarded_headers.is_some()
     }
 
     /// The traffic that it takes.

@@ -90,6 +90,7 @@ pub(crate) fn main() -> ExitCode {
         Some("shim") => regrow_node::shim_main(words),
         Some("supervisor") => regrow_node::supervisor_main(words),
         Some(regrow_backup::helper::COMMAND) => regrow_backup::helper::main(words),
+        Some(regrow_proxy::buffer::COMMAND) => regrow_proxy::buffer::main(words),
         Some(regrow_database::manager::COMMAND) => regrow_database::manager::main(words),
         _ => parse_and_run(),
     }

@@ -4,7 +4,7 @@ use super::super::diagnostic::Wrongs;
 use super::super::tree::At;
 use super::{Written, field};
 use regrow_model::spec::quoted::quoted;
-use regrow_model::spec::{Https, Proxy, Route, RouteMatch, Spec};
+use regrow_model::spec::{Buffering, Https, Proxy, Route, RouteMatch, Spec};
 use regrow_model::{Domain, Name};
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ const MAINTENANCE_BYTES_MAX: usize = 12 << 10;
 const DOMAINS_MAX: usize = 100;
 const RAW_LINES_MAX: usize = 50;
 
-const ONLY_FOR_HTTP: [&str; 11] = [
+const ONLY_FOR_HTTP: [&str; 14] = [
     "domain",
     "path",
     "strip_path",
@@ -25,6 +25,9 @@ const ONLY_FOR_HTTP: [&str; 11] = [
     "rate_limit",
     "maintenance",
     "log_rate",
+    "buffer",
+    "max_body",
+    "forwarded_headers",
 ];
 
 pub(super) fn check(spec: &Spec, root: &At<'_>, written: &Written<'_>, wrong: &mut Wrongs) {
@@ -36,6 +39,7 @@ pub(super) fn check(spec: &Spec, root: &At<'_>, written: &Written<'_>, wrong: &m
         entrance(route, at, wrong);
         destination(route, at, written, wrong);
         options(route, at, wrong);
+        buffering(route, at, wrong);
         for claim in route.claims() {
             if let Some(first) = claims.insert(claim.clone(), name).filter(|first| *first != name) {
                 let (key, other) = if route.port.is_some() { ("port", "port") } else { ("domain", "domain or path") };
@@ -133,6 +137,15 @@ fn options(route: &Route, at: &At<'_>, wrong: &mut Wrongs) {
             format!("a route may have {RAW_LINES_MAX} raw lines"),
             "use a template of your own",
         );
+    }
+}
+
+fn buffering(route: &Route, at: &At<'_>, wrong: &mut Wrongs) {
+    if route.protocol.is_http2() && route.buffering() != Buffering::Off {
+        let key = if route.max_body.is_some() { "max_body" } else { "buffer" };
+        wrong.key(&at.get(key), format!("the streams of HTTP/2 and gRPC cannot have `{key}`"), "remove it");
+    } else if route.max_body.is_some() && route.buffer == Some(Buffering::Off) {
+        wrong.key(&at.get("max_body"), "`max_body` needs the buffer", "remove it, or remove `buffer: off`");
     }
 }
 

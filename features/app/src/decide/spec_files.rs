@@ -39,6 +39,9 @@ pub(super) fn take(
     if let Some(original) = &parsed.original {
         copy::make(wanted, original, &mut spec)?;
     }
+    if settings.rules.route_defaults {
+        spec.routes.values_mut().for_each(regrow_model::spec::Route::apply_edition_defaults);
+    }
     let resolver = Resolver::new(&spec, naming(inputs))?;
     resolver.rename(&mut spec)?;
     check_variable_names(inputs)?;

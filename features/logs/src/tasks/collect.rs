@@ -30,8 +30,8 @@ impl LogArchive {
     pub async fn collect(&self) -> bool {
         let mut collectors = self.collectors.clone().lock_owned().await;
         let result = blocking(move || {
-            let [instances, proxy] = collectors.each_mut().map(|it| it.collect(now().0));
-            Ok(instances? | proxy?)
+            let [instances, proxy, buffer] = collectors.each_mut().map(|it| it.collect(now().0));
+            Ok(instances? | proxy? | buffer?)
         })
         .await;
         self.collector_error.record("archive the output of instances", result) == Some(true)

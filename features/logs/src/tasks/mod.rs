@@ -31,7 +31,7 @@ pub struct LogArchive {
     pub(crate) agent: Agent,
     archive: Arc<Archive>,
     /// For the instances, and for the proxy.
-    collectors: Arc<Mutex<[Collector; 2]>>,
+    collectors: Arc<Mutex<[Collector; 3]>>,
     collector_error: LastError,
     shippers: watch::Sender<Vec<Arc<ship::Shipper>>>,
 }
@@ -47,7 +47,7 @@ pub fn start(agent: &Agent) -> Result<(Feature, LogArchive), Failure> {
     let logs = LogArchive {
         agent: agent.clone(),
         collectors: Arc::new(Mutex::new(
-            ["", regrow_model::proxy::FOLDER]
+            ["", regrow_model::proxy::FOLDER, regrow_model::proxy::BUFFER_FOLDER]
                 .map(|it| Collector::new(archive.clone(), agent.data.join(it).join("instances"))),
         )),
         archive,

@@ -1,7 +1,7 @@
 //! The answer to `show stat`, with that of our own `show unanswered` behind it. Source: HAProxy management guide, section 9.1.
 
 use super::backend_id::BackendId;
-use super::config::{HANDOVER, ONCE, WAITING_ROOM};
+use super::config::{BUFFER, HANDOVER, ONCE, WAITING_ROOM};
 use std::collections::BTreeMap;
 
 /// The figures of a backend, or of one of its servers, since the worker started.
@@ -26,6 +26,7 @@ pub(crate) enum Subject {
     Backend,
     WaitingRoom,
     Once,
+    Buffer,
     Server(String),
 }
 
@@ -55,6 +56,7 @@ pub(crate) fn parse(text: &str) -> Option<Vec<Stat>> {
             // Only old workers use it, and their traffic is not counted.
             HANDOVER => return None,
             ONCE => (Subject::Once, answered_5xx),
+            BUFFER => (Subject::Buffer, answered_5xx),
             WAITING_ROOM => (Subject::WaitingRoom, answered_5xx),
             // The errors that HAProxy itself answers are not among a server's responses.
             server => {

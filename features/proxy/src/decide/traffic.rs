@@ -148,7 +148,7 @@ impl Recorder {
             let new = Counts { requests, errors, response_ms: requests * stat.response_ms };
             let route = self.traffic.routes.entry(name.clone()).or_default();
             match &stat.of {
-                Subject::WaitingRoom | Subject::Once => {
+                Subject::WaitingRoom | Subject::Once | Subject::Buffer => {
                     counted_twice.0 += new;
                     counted_twice.1 += stat.active;
                 }

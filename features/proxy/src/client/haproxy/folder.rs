@@ -64,6 +64,10 @@ impl Folder {
         memory(data).remove(|name| name == NAME);
     }
 
+    pub(crate) fn path(&self) -> &Path {
+        &self.path
+    }
+
     pub(crate) fn sockets(&self) -> Sockets {
         Sockets::of(&self.path)
     }

@@ -7,7 +7,7 @@ mod process;
 mod sockets;
 
 pub(crate) use folder::{CheckError, Folder, MAIN_FILE};
-pub(crate) use process::Master;
+pub(crate) use process::{Master, open_files_max};
 pub(crate) use sockets::{Sockets, Worker};
 
 use regrow_node::program;

@@ -72,7 +72,6 @@ impl Master {
     }
 
     async fn start(&mut self, folder: &Folder) -> Result<(), String> {
-        let open_files = getrlimit(Resource::Nofile).maximum.map_or(OPEN_FILES_MAX, |most| most.min(OPEN_FILES_MAX));
         let socket = format!("unix@{MASTER_SOCKET},mode,600");
         let process = Process {
             command: ["haproxy", "-W", "-db", "-S", &socket, "-f", MAIN_FILE].map(str::to_owned).into(),
@@ -83,10 +82,15 @@ impl Master {
             sandbox: None,
             binds_low_ports: true,
             connectivity: Default::default(),
-            limits: Limits { open_files: Some(open_files), ..Limits::default() },
+            limits: Limits { open_files: Some(open_files_max()), ..Limits::default() },
             logs: (&Logs::default()).into(),
             data: Vec::new(),
         };
         self.0.start(process).await
     }
+}
+
+/// The limit for each process of the proxy.
+pub(crate) fn open_files_max() -> u64 {
+    getrlimit(Resource::Nofile).maximum.map_or(OPEN_FILES_MAX, |most| most.min(OPEN_FILES_MAX))
 }

@@ -3,7 +3,7 @@
 use super::refusal::{Moment, Refusal};
 use super::{Config, Files, PEERS, ServedRoute, frontend, milliseconds};
 use regrow_model::Name;
-use regrow_model::spec::{Https, RateLimit, Route, RouteProtocol};
+use regrow_model::spec::{Https, RateLimit, Route};
 
 pub(super) fn render(out: &mut Files, config: &Config, name: &Name, route: &ServedRoute) {
     let spec = &route.spec;
@@ -30,11 +30,16 @@ pub(super) fn render(out: &mut Files, config: &Config, name: &Name, route: &Serv
             format!("return status 503 content-type text/{kind};charset=utf-8 file {page} hdr cache-control no-store");
         Refusal::new("maintenance", action).render(out, "TRUE", moment);
     }
+    if let Some(limit) = spec.max_body {
+        let action = r#"return status 413 content-type text/plain string "413 Payload Too Large\n""#;
+        let is_too_large = format!("{{ req.hdr_val(content-length) gt {} }}", limit.0);
+        Refusal::new("large", action.to_owned()).render(out, &is_too_large, moment);
+    }
 }
 
 /// When the route's refusals are sent.
 pub(super) fn moment(route: &Route) -> Moment {
-    if route.protocol != RouteProtocol::Http { Moment::AtOnce } else { Moment::AfterUpload }
+    if route.protocol.is_http2() { Moment::AtOnce } else { Moment::AfterUpload }
 }
 
 fn require_https(out: &mut Files, config: &Config, moment: Moment) {

@@ -1,10 +1,11 @@
 //! The section of one route.
 
+use super::delivery::Detour;
 use super::refusal::{Moment, Refusal};
-use super::{BackendId, Config, Files, ServedRoute, admission, delivery, frontend, milliseconds, wait_ms};
+use super::{BackendId, Config, Files, ServedRoute, admission, buffering, delivery, frontend, milliseconds, wait_ms};
 use crate::decide::rotation::Servers;
 use regrow_model::Name;
-use regrow_model::spec::Route;
+use regrow_model::spec::{ForwardedHeaders, Route};
 
 const SAFE_METHODS: &str = "acl regrow_is_safe method GET HEAD OPTIONS";
 
@@ -22,7 +23,10 @@ pub(super) fn of_route(out: &mut Files, config: &Config, name: &Name, route: &Se
         Refusal::redirect(out, "moved", url.as_str(), "TRUE").render(out, "TRUE", admission::moment(spec));
     }
     if spec.port.is_none() && spec.service.is_some() {
-        delivery::choose_detour(out);
+        // HAProxy warns of each rule that stands behind these.
+        for Detour { server, condition } in delivery::detours(spec) {
+            put!(out, "  use-server {server} if {condition}");
+        }
     }
     servers.iter().for_each(|(name, server)| put!(out, "  server {name} {}", server.settings(spec.protocol)));
     put!(out, "");
@@ -47,7 +51,8 @@ fn http(out: &mut Files, config: &Config, name: &Name, route: &ServedRoute) {
         delivery::render(out, &backend, spec);
     }
     admission::render(out, config, name, route);
-    rewriting(out, spec);
+    buffering::render(out, spec);
+    rewriting(out, config, spec);
     put!(out, "  http-response set-log-level silent if {{ be_sess_rate gt {} }} {{ status lt 500 }}", spec.log_rate);
 }
 
@@ -65,7 +70,11 @@ fn tcp(out: &mut Files, config: &Config, backend: &str, ServedRoute { spec, list
     put!(out, "  tcp-request content lua.wait {backend} {} if {{ nbsrv eq 0 }}", wait_ms(spec));
 }
 
-fn rewriting(out: &mut Files, route: &Route) {
+fn rewriting(out: &mut Files, config: &Config, route: &Route) {
+    if route.forwarded_headers == Some(ForwardedHeaders::Full) {
+        put!(out, "  http-request add-header x-forwarded-host %[req.hdr(host)]");
+        put!(out, "  http-request add-header x-real-ip %[{}]", config.client());
+    }
     if route.strip_path {
         put!(out, r"  http-request replace-path '(?i)^/*{}/*(.*)' '/\1'", route.prefix().replace('.', "[.]"));
         put!(out, "  http-request set-header x-forwarded-prefix {}", route.prefix());

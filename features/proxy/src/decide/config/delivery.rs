@@ -1,6 +1,6 @@
 //! How a request of a route gets to a server: at most once if it may change something, and after a wait if there is none.
 
-use super::{Files, HANDOVER, ONCE, WAITING_ROOM, wait_ms};
+use super::{Files, HANDOVER, ONCE, ONCE_SOCKET, WAITING_ROOM, buffering, wait_ms};
 use regrow_model::Digest;
 use regrow_model::spec::Route;
 
@@ -10,7 +10,20 @@ pub(super) const UNAVAILABLE: &str = "The service is not available.";
 const WAITING_MAX: usize = 256;
 
 /// The options of a server that leads back into its own backend.
-const DETOUR: &str = "pool-max-conn 0 send-proxy-v2 proxy-v2-options unique-id";
+pub(super) const DETOUR: &str = "pool-max-conn 0 send-proxy-v2 proxy-v2-options unique-id";
+
+/// A server that leads back into its own backend, with the requests that go there.
+pub(super) struct Detour {
+    pub(super) server: &'static str,
+    pub(super) condition: String,
+}
+
+impl Detour {
+    /// For requests that have taken no detour yet.
+    pub(super) fn from_client(server: &'static str, condition: &str) -> Detour {
+        Detour { server, condition: format!("{condition} !regrow_is_back") }
+    }
+}
 
 /// The first rules of a backend. A request that comes back from a detour skips the later ones, which it has passed already.
 pub(super) fn render(out: &mut Files, backend: &str, route: &Route) {
@@ -24,10 +37,12 @@ pub(super) fn render(out: &mut Files, backend: &str, route: &Route) {
     }
 }
 
-/// The last rules of a backend: HAProxy warns of each rule that stands behind these.
-pub(super) fn choose_detour(out: &mut Files) {
-    put!(out, "  use-server {ONCE} if !regrow_is_safe !regrow_is_back regrow_may_get_interim");
-    put!(out, "  use-server {HANDOVER} if {{ fe_id 1 }} {{ stopping }}");
+/// A request takes the first that applies.
+pub(super) fn detours(route: &Route) -> Vec<Detour> {
+    let mut detours = buffering::detours(route);
+    detours.push(Detour::from_client(ONCE, "!regrow_is_safe regrow_may_get_interim"));
+    detours.push(Detour { server: HANDOVER, condition: "{ fe_id 1 } { stopping }".to_owned() });
+    detours
 }
 
 /// If a server hangs up, HAProxy tells the client to repeat its request. `unanswered.lua` responds before that, but it sees only
@@ -44,9 +59,9 @@ fn at_most_once(out: &mut Files, backend: &str) {
     put!(out, "  http-request set-var(txn.regrow_sent_ms) date(0,ms) unless regrow_is_safe");
     put!(out, "  acl regrow_may_get_interim req.hdr(expect) -m found");
     put!(out, "  acl regrow_may_get_interim var({sends_hints}) -m found");
-    put!(out, "  server {ONCE} unix@run/once id 1 weight 0 {DETOUR}");
+    put!(out, "  server {ONCE} unix@{ONCE_SOCKET} id 1 weight 0 {DETOUR}");
     // For the access log.
-    put!(out, "  acl regrow_took_detour srv_id 1");
+    put!(out, "  acl regrow_took_detour srv_id 1:2");
     put!(out, "  http-response set-var(txn.server) res.hdr(regrow-server) if regrow_took_detour");
     put!(out, "  http-response del-header regrow-server if regrow_took_detour");
 }

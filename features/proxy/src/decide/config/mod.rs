@@ -12,6 +12,7 @@ macro_rules! put {
 
 mod admission;
 mod backend;
+mod buffering;
 mod delivery;
 mod frontend;
 mod links;
@@ -24,7 +25,7 @@ pub(crate) use maps::Map;
 use super::backend_id::BackendId;
 use super::rotation::Servers;
 use regrow_model::duration::Span;
-use regrow_model::spec::{Proxy, Route, RouteMatch, RouteProtocol};
+use regrow_model::spec::{Buffering, Proxy, Route, RouteMatch};
 use regrow_model::{Digest, Domain, Name};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,6 +44,14 @@ pub(crate) const DATA_PREFIX: &str = "data-";
 pub(crate) const WAITING_ROOM: &str = "waiting";
 /// The server of each backend for requests that must not be repeated, and can get an interim response.
 pub(crate) const ONCE: &str = "once";
+pub(crate) const ONCE_SOCKET: &str = "run/once";
+/// The server of a backend that leads through the buffer to the frontend `once`.
+pub(crate) const BUFFER: &str = "buffer";
+pub(crate) const BUFFER_SOCKET: &str = "run/buffer";
+/// Tells the buffer the route's `max_body`.
+pub(crate) const BODY_MAX_HEADER: &str = "regrow-body-max";
+/// Tells the buffer to send the head of a request some time before its body.
+pub(crate) const HEAD_START_HEADER: &str = "regrow-head-start";
 /// The server through which waiting requests leave an old worker.
 pub(crate) const HANDOVER: &str = "handover";
 pub(crate) const CHALLENGE_PATH: &str = "/.well-known/acme-challenge/";
@@ -104,6 +113,10 @@ impl Config {
 
     pub(crate) fn secure_domains(&self) -> BTreeSet<&Domain> {
         self.routes.values().flat_map(|route| route.spec.secure_domains()).collect()
+    }
+
+    pub(crate) fn needs_buffer(&self) -> bool {
+        self.routes.values().any(|route| route.spec.buffering() != Buffering::Off)
     }
 
     /// Sets `exceptions`. Until a name has its certificate, the wildcard serves it.
@@ -186,7 +199,7 @@ impl Config {
 
     /// One window applies to all of HAProxy's connections. With a large one, a stream that flows both ways can deadlock.
     fn window_bytes(&self) -> u32 {
-        let has_streams = self.routes.values().any(|route| route.spec.protocol != RouteProtocol::Http);
+        let has_streams = self.routes.values().any(|route| route.spec.protocol.is_http2());
         if has_streams { SMALL_WINDOW_BYTES } else { LARGE_WINDOW_BYTES }
     }
 

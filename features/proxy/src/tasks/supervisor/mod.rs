@@ -2,6 +2,7 @@
 //!
 //! Each round compares what is wanted with what the worker itself reports, so it can follow a kill of the agent at any point.
 
+mod buffer;
 mod certificates;
 mod links;
 mod routes;
@@ -12,6 +13,7 @@ use crate::Proxy;
 use crate::client::haproxy::{self, Folder, MAIN_FILE, Master, Sockets, Worker};
 use crate::decide::config::{Config, DATA_PREFIX, Links, Map};
 use crate::decide::rotation::Rotation;
+use buffer::Buffer;
 use certificates::Certificates;
 use regrow_agent::Ticker;
 use regrow_control::features::network::NodeRouting;
@@ -37,6 +39,7 @@ pub(crate) struct Supervisor {
     proxy: Arc<Proxy>,
     /// Opened when there is a route, or was one.
     master: Option<Master>,
+    buffer: Buffer,
     loaded: Config,
     /// Those that the worker is known to have.
     maps: Vec<Map>,
@@ -92,6 +95,7 @@ fn wanted(view: &View, node: &Name, known: Option<(Inputs, Digest)>) -> Option<(
 impl Supervisor {
     pub(crate) fn new(proxy: Arc<Proxy>) -> Supervisor {
         Supervisor {
+            buffer: Buffer::new(&proxy.agent.data),
             proxy,
             master: None,
             loaded: Config::default(),
@@ -118,6 +122,7 @@ impl Supervisor {
         if let Some(master) = &mut self.master {
             master.stop(if self.is_halting { Duration::from_millis(200) } else { GRACE }).await;
         }
+        self.buffer.stop().await;
         Folder::remove(&proxy.agent.data);
         *proxy.traffic.lock().await = Default::default();
         (self.loaded, self.certificates, self.links, self.retry_at) = Default::default();
@@ -147,6 +152,11 @@ impl Supervisor {
             () = self.proxy.lost_track.notified() => self.retry_at = None,
             // The agent's loop has ended.
             () = async { while role.changed().await.is_ok() {} } => {}
+            why = self.buffer.exited() => {
+                tracing::error!("{why}");
+                self.proxy.state.send_modify(|state| state.get_or_insert_default().problem = Some(why));
+                self.retry_at = Some(Instant::now() + RETRY);
+            }
             Some(why) = exited => {
                 tracing::error!("{why}");
                 self.proxy.state.send_modify(|state| state.get_or_insert_default().problem = Some(why));
@@ -198,6 +208,11 @@ impl Supervisor {
         self.certificates.write(&proxy.agent, &folder, view, &self.loaded, state).await?;
         let mut config = self.checks.usable(&proxy.agent, &folder, view, (&self.loaded, &own_ports), state).await?;
         config.links = links;
+        if config.needs_buffer()
+            && let Err(why) = self.buffer.start(&folder).await
+        {
+            state.problem.get_or_insert(format!("cannot start the proxy's buffer, so requests are streamed: {why}"));
+        }
         self.certificates.list(&folder, &mut config)?;
         let is_loaded = is_attached && worker.is_some_and(|worker| worker.config == config.digest());
         if !is_loaded {
@@ -234,6 +249,8 @@ impl Supervisor {
     async fn open(&mut self) -> Result<Folder, String> {
         let data = &self.proxy.agent.data;
         if self.master.is_none() && !self.master.insert(Master::open(data).await?).runs() {
+            // Its socket is in that folder.
+            self.buffer.stop().await;
             Folder::remove(data);
         }
         let folder = Folder::open(data)?;
