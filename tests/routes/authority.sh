@@ -102,19 +102,22 @@ cat >cdn.cfg <<'END'
 frontend http
   mode http
   bind :80
+  http-request deny if { hdr(host) guarded.example.org }
   http-request redirect location https://%[hdr(host),field(1,:)]%[path]
 listen https
   bind :443
   server origin 10.77.0.1:443
 END
 start 3 cdn haproxy -db -n 100 -f cdn.cfg
-echo '10.77.0.3 cdn.example.com new.example.org' >>hosts
+echo '10.77.0.3 cdn.example.com new.example.org guarded.example.org' >>hosts
 curl -fsS 10.77.0.2:8055/add-a -d '{"host": "cdn.example.com", "addresses": ["10.77.0.3"]}'
 # The removed wildcard still serves the first name, like a certificate that a renewal would replace.
 sed -i '/^  any/d' regrow.yaml
 route new new.example.org
 soon has 'cdn.example.com has a certificate' regrow events
 soon explains new 'redirects to HTTPS.*let it pass /.well-known/acme-challenge/ on by HTTP'
+route guarded guarded.example.org
+soon explains guarded 'refuses the challenge \(403.*if that is your CDN'
 is 6 orders
 
 echo "--- the authority has lost the account, and asks for an early renewal"

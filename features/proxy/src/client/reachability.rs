@@ -16,6 +16,7 @@ use std::time::Duration;
 
 const TOKEN: &str = "regrow-check";
 const ANSWER_MAX: Duration = Duration::from_secs(5);
+const BLOCKING_STATUSES: [&str; 4] = ["401", "403", "429", "503"];
 const ADDRESSES_MAX: usize = 16;
 /// Nodes that a hint names.
 const NAMED_MAX: usize = 3;
@@ -32,6 +33,8 @@ pub(crate) struct DomainCheck {
 enum Answer {
     Ours,
     Other(String),
+    /// With a status by which a CDN or a firewall refuses clients.
+    Blocked(String),
     /// To HTTPS, where the challenge failed.
     Redirected(String),
     Silence(String),
@@ -67,6 +70,13 @@ impl DomainCheck {
                         "{record}, where another server answers ({status}); remove that record, or change it to {hint}"
                     ));
                 }
+                Answer::Blocked(status) => {
+                    return Err(format!(
+                        "{record}, where a server refuses the challenge ({status}); if that is your CDN or firewall, let it pass \
+                         {CHALLENGE_PATH} on, or set `proxy.acme.check: false` if it blocks only the nodes. Otherwise change the \
+                         record to {hint}"
+                    ));
+                }
                 Answer::Redirected(why) => {
                     return Err(format!(
                         "{record}, where another server redirects to HTTPS, which does not reach this cluster ({why}); let it pass \
@@ -96,6 +106,9 @@ impl DomainCheck {
                         Ok(response) if is_ours(&response) => Answer::Ours,
                         Ok(Response { status: why, .. }) | Err(why) => Answer::Redirected(why),
                     }
+                }
+                Ok(response) if BLOCKING_STATUSES.iter().any(|code| response.status.starts_with(code)) => {
+                    Answer::Blocked(response.status)
                 }
                 Ok(response) => Answer::Other(response.status),
                 Err(why) => Answer::Silence(why),
