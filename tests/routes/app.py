@@ -28,11 +28,14 @@ class Handler(BaseHTTPRequestHandler):
         is_stranger = self.path == "/up" and self.headers["host"] != os.environ.get("HOST", self.headers["host"])
         name = f"{os.environ['INSTANCE']} {os.environ.get('VERSION', '')}"
         body = f"{name} {self.path} from port {self.client_address[1]}\n{self.headers}".encode()
+        if self.path.startswith("/large/"):
+            body = b"x" * int(self.path[7:])
         self.send_response(500 if is_stranger or self.path.startswith("/error") else 200)
         if self.path.startswith("/cookies/"):
             count, size = map(int, self.path.split("/")[2:])
             for number in range(count):
                 self.send_header("set-cookie", f"c{number}={'x' * size}")
+        self.send_header("content-type", "text/plain")
         self.send_header("content-length", str(len(body)))
         self.end_headers()
         self.wfile.write(body)

@@ -16,7 +16,7 @@ routes:
 END
 regrow apply --wait 1m
 regrow proxy ca >roots.pem
-for size in 4K 1M 3M 100M; do head -c $size /dev/urandom >$size; done
+for size in 4K 1M 3M 100M; do dd if=/dev/urandom of=$size bs=$size count=1 iflag=fullblock status=none; done
 digest() { sha256sum "$1" | cut -c -64; }
 post() { get "https://$1" -H Expect: --data-binary "@$2" "${@:3}"; }
 buffer() { pgrep --ns $$ --nslist net -f '^/proc/self/exe proxy-buffer'; }
@@ -63,6 +63,7 @@ for version in --http1.1 --http2; do
         has '413 Payload Too Large' post files.test 3M $version -H "$length"
     done
 done
+is 411 code --http2 https://files.test -X GET -T - <4K
 
 echo "--- a body that the disk cannot take is streamed"
 has "^$(digest 100M)" post shop.test 100M

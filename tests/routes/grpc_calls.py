@@ -90,11 +90,11 @@ def call_all(channel):
     converse(channel)
 
 
-match sys.argv[1:]:
-    case []:
-        serve()
-    case [address]:
-        call_all(grpc.insecure_channel(address))
-    case [address, domain, roots]:
-        credentials = grpc.ssl_channel_credentials(Path(roots).read_bytes())
-        call_all(grpc.secure_channel(address, credentials, [("grpc.default_authority", domain)]))
+if len(sys.argv) == 1:
+    serve()
+elif len(sys.argv) == 2:
+    call_all(grpc.insecure_channel(sys.argv[1]))
+else:
+    address, domain, roots = sys.argv[1:]
+    credentials = grpc.ssl_channel_credentials(Path(roots).read_bytes())
+    call_all(grpc.secure_channel(address, credentials, [("grpc.default_authority", domain)]))

@@ -49,6 +49,7 @@ scenarios! {
     unusual_requests_have_the_same_result: "compare.sh" on 1 needs PROXY, PYTHON, "caddy";
     a_post_is_sent_once: "once.sh" on 1 needs PROXY;
     a_slow_client_holds_no_worker: "buffer.sh" on 1 needs PROXY;
+    the_options_of_a_route_work: "options.sh" on 2 needs PROXY;
     a_change_disturbs_no_other_route: "reloads.sh" on 1 needs PROXY;
 }
 

@@ -49,7 +49,8 @@ for name in first crowded crowded2 last; do
 done
 soon is 5 count 1 haproxy
 # An eighth of this holds two and a half workers. The first process is the master, and the last one is the current worker.
-old_kib=$(pids 1 haproxy | sort -n | sed -n '2,4s|.*|/proc/&/status|p' | xargs awk '/^RssAnon/ {sum += $2} END {print sum}')
+old_kib=0
+for pid in $(pids 1 haproxy | sort -n | sed -n 2,4p); do old_kib=$((old_kib + $(awk '/^RssAnon/ {print $2}' "/proc/$pid/status"))); done
 sed "s/^MemTotal:.*/MemTotal: $((old_kib * 8 * 5 / 6)) kB/" /proc/meminfo >smaller
 cat smaller >meminfo
 soon grep 'too much memory.*closes 1 connection' n1.log

@@ -191,6 +191,7 @@ impl<'a> Resolver<'a> {
             self.secrets(certificate.key.iter_mut().chain([&mut certificate.secret]));
         }
         self.secrets(route.password.as_mut().map(|password| &mut password.secret));
+        route.forward_auth.iter_mut().try_for_each(|auth| self.reference(Kind::Route, &mut auth.route))?;
         route.service.iter_mut().try_for_each(|service| self.reference(Kind::Service, service))
     }
 

@@ -37,7 +37,7 @@ pub struct Rules {
     pub surge: bool,
     /// The default of a group's `backup`.
     pub backups: bool,
-    /// The defaults of a route's `buffer` and `forwarded_headers`.
+    /// The defaults of a route's `buffer`, `forwarded_headers` and `sticky`.
     pub route_defaults: bool,
 }
 

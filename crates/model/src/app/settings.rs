@@ -2,7 +2,7 @@
 
 use super::{BuildRecord, Edition, Rules};
 use crate::database::{AppDatabase, DatabaseChange};
-use crate::spec::EnvironmentValue;
+use crate::spec::{EnvironmentValue, Route};
 use crate::{Domain, Name};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -32,6 +32,9 @@ pub struct AppSettings {
     /// The app's databases, by their names in the app.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub databases: BTreeMap<Name, AppDatabase>,
+    /// The app depends on Socket.IO, which sends several requests to one instance before it opens a websocket.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub uses_socket_io: bool,
 }
 
 /// Names that stay as they are, so that nothing restarts and no volume starts empty.
@@ -74,6 +77,16 @@ impl AppSettings {
     /// Those of a new app.
     pub fn of_edition(edition: Edition) -> AppSettings {
         AppSettings { edition, rules: edition.rules(), ..AppSettings::default() }
+    }
+
+    /// Gives one of the app's routes the defaults that its spec leaves open.
+    pub fn complete_route(&self, route: &mut Route) {
+        if self.rules.route_defaults {
+            route.apply_edition_defaults();
+        }
+        if self.uses_socket_io && route.port.is_none() && route.service.is_some() {
+            route.sticky.get_or_insert(true);
+        }
     }
 
     /// Whether release 0.2.0 has all of them.

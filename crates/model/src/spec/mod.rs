@@ -82,9 +82,10 @@ pub use pool::Pool;
 pub use proxy::{Acme, DnsHook, Proxy};
 pub use replica::Replica;
 pub use route::{
-    Buffering, ForwardedHeaders, Https, OwnCertificate, Password, RateLimit, Route, RouteMatch, RouteProtocol,
+    Buffering, ForwardAuth, ForwardedHeaders, Https, OwnCertificate, Password, RateLimit, Route, RouteMatch,
+    RouteProtocol,
 };
-pub use route_text::{HeaderName, Network, PathPrefix, RawLine, RedirectUrl};
+pub use route_text::{HeaderName, HeaderValue, Network, PathPrefix, RawLine, RedirectUrl, RequestTarget};
 pub use scaling::{LoadQuery, Scaling, ScheduledTarget};
 pub use schedule::{Misfire, Overlap, Schedule};
 pub use scripts::{SCRIPTS_PATH, ScriptAssets, ScriptFolder};

@@ -1,10 +1,11 @@
 //! `routes:` — from a domain and path, or from a TCP port, to a service.
 
-use super::{ByteSize, Network, PathPrefix, RawLine, RedirectUrl};
+use super::{ByteSize, HeaderName, HeaderValue, Network, PathPrefix, RawLine, RedirectUrl, RequestTarget};
 use crate::duration::Span;
 use crate::{Domain, Name};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::fmt;
 
 /// Leads from a domain and path, or from a TCP port, to a service.
@@ -50,6 +51,9 @@ pub struct Route {
     /// Asks for a name and a password (HTTP basic authentication).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub password: Option<Password>,
+    /// Asks the service of another route whether to admit each request.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub forward_auth: Option<ForwardAuth>,
     /// Answers 429 to a client address that sends more. Each node counts for itself.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rate_limit: Option<RateLimit>,
@@ -66,6 +70,21 @@ pub struct Route {
     /// The headers about the client that the service gets. Default: `full` in edition 2, otherwise `basic`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub forwarded_headers: Option<ForwardedHeaders>,
+    /// Keeps a client on one instance: by a cookie, and without one by its address. Default: on for a Socket.IO app in edition 2.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sticky: Option<bool>,
+    /// Compresses text with gzip, unless the service has.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub compress: bool,
+    /// Headers for every response. They replace those of the service; an empty value removes one. At most 8 KiB together.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub headers: BTreeMap<HeaderName, HeaderValue>,
+    /// How long browsers remember to use only HTTPS for its domains.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hsts: Option<Span>,
+    /// The text of the proxy's own 502, 503 and 504, which is HTML if it begins with `<`. At most 12 KiB.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub error_page: Option<String>,
     /// While a node gets more requests a second than this, it logs only those that fail. Default 100.
     pub log_rate: u32,
     /// More lines for its backend in HAProxy's configuration.
@@ -90,11 +109,17 @@ impl Default for Route {
             wait: Span::secs(30),
             allow: None,
             password: None,
+            forward_auth: None,
             rate_limit: None,
             maintenance: None,
             buffer: None,
             max_body: None,
             forwarded_headers: None,
+            sticky: None,
+            compress: false,
+            headers: BTreeMap::new(),
+            hsts: None,
+            error_page: None,
             log_rate: 100,
             haproxy: Vec::new(),
         }
@@ -116,6 +141,8 @@ pub(super) enum Domains {
 pub enum RouteProtocol {
     /// HTTP/1.1, with websockets.
     Http,
+    /// The same over TLS. The service's certificate is not verified.
+    Https,
     /// HTTP/2 without TLS.
     Http2,
     /// The same as `http2`.
@@ -184,6 +211,20 @@ pub struct Password {
     pub secret: Name,
 }
 
+/// The service that admits requests, such as Authelia or oauth2-proxy. It gets a `GET` with the request's headers. A status
+/// of 2xx admits the request; the client gets any other response.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ForwardAuth {
+    /// The route of that service.
+    pub route: Name,
+    /// The path to request, with its query.
+    pub path: RequestTarget,
+    /// The headers of its response that the admitted request gets, such as `Remote-User`. A client cannot set them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub copy_headers: Vec<HeaderName>,
+}
+
 /// Most requests of one client address.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -242,7 +283,17 @@ impl Route {
 
     /// Whether it has a key that the first release with routes does not know.
     pub fn has_options(&self) -> bool {
-        self.buffer.is_some() || self.max_body.is_some() || self.forwarded_headers.is_some()
+        let for_requests = self.buffer.is_some() || self.max_body.is_some() || self.forwarded_headers.is_some();
+        let for_delivery =
+            self.sticky.is_some() || self.forward_auth.is_some() || self.protocol == RouteProtocol::Https;
+        let for_responses =
+            self.compress || !self.headers.is_empty() || self.hsts.is_some() || self.error_page.is_some();
+        for_requests || for_delivery || for_responses
+    }
+
+    /// The size of `headers` in a response.
+    pub fn header_bytes(&self) -> usize {
+        self.headers.iter().map(|(name, value)| format!("{name}: {value}\r\n").len()).sum()
     }
 
     /// The traffic that it takes.

@@ -8,6 +8,8 @@ use std::net::IpAddr;
 use std::str::FromStr;
 
 const LENGTH_MAX: usize = 1_000;
+/// A content security policy can be long.
+const HEADER_VALUE_LENGTH_MAX: usize = 8_000;
 
 /// The keywords that a raw line may begin with. None of them opens a section or adds a server.
 const KEYWORDS: [&str; 10] = [
@@ -25,6 +27,9 @@ const KEYWORDS: [&str; 10] = [
 
 macro_rules! checked_text {
     ($type:ident, $check:ident, $description:literal) => {
+        checked_text!($type, $check, $description, LENGTH_MAX);
+    };
+    ($type:ident, $check:ident, $description:literal, $length_max:ident) => {
         #[doc = $description]
         #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub struct $type(String);
@@ -40,7 +45,7 @@ macro_rules! checked_text {
             type Err = String;
 
             fn from_str(text: &str) -> Result<$type, String> {
-                let checked = if text.len() > LENGTH_MAX { Err(format!("has more than {LENGTH_MAX} bytes")) } else { $check(text) };
+                let checked = if text.len() > $length_max { Err(format!("has more than {} bytes", $length_max)) } else { $check(text) };
                 checked.map($type).map_err(|why| format!("{} {why}", quoted(text)))
             }
         }
@@ -60,6 +65,8 @@ checked_text!(PathPrefix, path_prefix, "The first segments of a path, as /api.")
 checked_text!(RedirectUrl, redirect_url, "A URL without a query.");
 checked_text!(Network, network, "An IP address, or a network as 10.0.0.0/8.");
 checked_text!(HeaderName, header_name, "The name of an HTTP header.");
+checked_text!(HeaderValue, header_value, "The value of an HTTP header.", HEADER_VALUE_LENGTH_MAX);
+checked_text!(RequestTarget, request_target, "A path with an optional query.");
 checked_text!(RawLine, raw_line, "One line of a backend in HAProxy's configuration.");
 
 fn is_made_of(text: &str, punctuation: &str) -> bool {
@@ -93,6 +100,20 @@ fn header_name(text: &str) -> Result<String, String> {
     is_made_of(text, "-_").then(|| text.to_ascii_lowercase()).ok_or_else(|| "is not the name of a header".to_owned())
 }
 
+/// It may have quotes and `%`, so the configuration must escape it.
+fn header_value(text: &str) -> Result<String, String> {
+    let value = text.trim();
+    let is_printable = value.chars().all(|character| character == ' ' || character.is_ascii_graphic());
+    is_printable
+        .then(|| value.to_owned())
+        .ok_or_else(|| "is not the value of a header: write one line of ASCII".to_owned())
+}
+
+fn request_target(text: &str) -> Result<String, String> {
+    let is_target = text.starts_with('/') && is_made_of(text, "-._~@/:?=&%+");
+    is_target.then(|| text.to_owned()).ok_or_else(|| "is not a path such as `/api/verify?a=b`".to_owned())
+}
+
 fn raw_line(text: &str) -> Result<String, String> {
     match text.trim() {
         line if line.contains(char::is_control) => Err("is not one line: make each an entry of the list".to_owned()),
@@ -112,6 +133,12 @@ mod tests {
             assert!(redirect_url(&format!("https://a/{special}b")).is_err(), "{special:?}");
             assert!(header_name(&format!("a{special}b")).is_err(), "{special:?}");
             assert!(network(&format!("10.0.0.1{special}")).is_err(), "{special:?}");
+        }
+        for special in ["\n", "\r", "\0", "é"] {
+            assert!(header_value(&format!("a{special}b")).is_err(), "{special:?}");
+        }
+        for special in [" ", "\n", "\"", "'", "\\", "#", "$", "{"] {
+            assert!(request_target(&format!("/a{special}b")).is_err(), "{special:?}");
         }
         for line in ["global", "server a 10.0.0.1:80", "acl a path /\nglobal", ".if 0", ""] {
             assert!(raw_line(line).is_err(), "{line}");

@@ -12,8 +12,8 @@ pub(super) use message::no_name;
 use message::{bad_name, bad_span, example, last, mismatch};
 use regrow_model::spec::quoted::{clipped, quoted};
 use regrow_model::spec::{
-    AddressRange, ByteSize, Device, ExtraPort, HeaderName, Network, NodeSelector, PathPrefix, Ports, RawLine,
-    RedirectUrl, Share, Volume,
+    AddressRange, ByteSize, Device, ExtraPort, HeaderName, HeaderValue, Network, NodeSelector, PathPrefix, Ports,
+    RawLine, RedirectUrl, RequestTarget, Share, Volume,
 };
 use regrow_model::{Domain, Name, Ref};
 use serde_json::{Map, Value as Json};
@@ -166,6 +166,13 @@ impl Shapes {
                         return None;
                     }
                     let path = join(path, &member.key);
+                    if values["$ref"] == "#/$defs/HeaderValue"
+                        && let Err(message) = is_a::<HeaderName>(&member.key)
+                    {
+                        wrong.push(Wrong::new(member.key_place, message).path(&path));
+                        whole = false;
+                        continue;
+                    }
                     if matches!(wanted, Wanted::Named(_)) && Name::new(&member.key).is_err() {
                         wrong.push(no_name(&member.key, member.key_place, &path));
                         whole = false;
@@ -316,10 +323,12 @@ impl Shapes {
                 "Device" => return (Wanted::Form(is_a::<Device>), schema),
                 "Domain" => return (Wanted::Form(is_a::<Domain>), schema),
                 "HeaderName" => return (Wanted::Form(is_a::<HeaderName>), schema),
+                "HeaderValue" => return (Wanted::Form(is_a::<HeaderValue>), schema),
                 "Network" => return (Wanted::Form(is_a::<Network>), schema),
                 "PathPrefix" => return (Wanted::Form(is_a::<PathPrefix>), schema),
                 "RawLine" => return (Wanted::Form(is_a::<RawLine>), schema),
                 "RedirectUrl" => return (Wanted::Form(is_a::<RedirectUrl>), schema),
+                "RequestTarget" => return (Wanted::Form(is_a::<RequestTarget>), schema),
                 "Share" => return (Wanted::Form(is_a::<Share>), schema),
                 "Volume" => return (Wanted::Form(is_a::<Volume>), schema),
                 _ => at = &self.root["$defs"][name],

@@ -4,16 +4,19 @@ use super::super::diagnostic::Wrongs;
 use super::super::tree::At;
 use super::{Written, field};
 use regrow_model::spec::quoted::quoted;
-use regrow_model::spec::{Buffering, Https, Proxy, Route, RouteMatch, Spec};
+use regrow_model::spec::{Buffering, HeaderName, Https, Proxy, Route, RouteMatch, Spec};
 use regrow_model::{Domain, Name};
 use std::collections::BTreeMap;
 
 /// A response that HAProxy makes itself must fit into its buffer of 16 KiB, with its headers.
-const MAINTENANCE_BYTES_MAX: usize = 12 << 10;
+const PAGE_BYTES_MAX: usize = 12 << 10;
+const HEADER_BYTES_MAX: usize = 8 << 10;
+/// These say where a message ends, or are about one connection.
+const FRAMING_HEADERS: [&str; 5] = ["content-length", "transfer-encoding", "connection", "upgrade", "host"];
 const DOMAINS_MAX: usize = 100;
 const RAW_LINES_MAX: usize = 50;
 
-const ONLY_FOR_HTTP: [&str; 14] = [
+const ONLY_FOR_HTTP: [&str; 20] = [
     "domain",
     "path",
     "strip_path",
@@ -28,6 +31,12 @@ const ONLY_FOR_HTTP: [&str; 14] = [
     "buffer",
     "max_body",
     "forwarded_headers",
+    "forward_auth",
+    "sticky",
+    "compress",
+    "headers",
+    "hsts",
+    "error_page",
 ];
 
 pub(super) fn check(spec: &Spec, root: &At<'_>, written: &Written<'_>, wrong: &mut Wrongs) {
@@ -40,6 +49,8 @@ pub(super) fn check(spec: &Spec, root: &At<'_>, written: &Written<'_>, wrong: &m
         destination(route, at, written, wrong);
         options(route, at, wrong);
         buffering(route, at, wrong);
+        responses(route, at, wrong);
+        forward_auth(spec, name, at, wrong);
         for claim in route.claims() {
             if let Some(first) = claims.insert(claim.clone(), name).filter(|first| *first != name) {
                 let (key, other) = if route.port.is_some() { ("port", "port") } else { ("domain", "domain or path") };
@@ -109,7 +120,12 @@ fn options(route: &Route, at: &At<'_>, wrong: &mut Wrongs) {
         wrong.key(&at.get("strip_path"), "there is no path to strip", "add `path: /api`");
     }
     // An empty key would otherwise let everybody in.
-    for (key, is_missing) in [("allow", route.allow.is_none()), ("password", route.password.is_none())] {
+    let guards = [
+        ("allow", route.allow.is_none()),
+        ("password", route.password.is_none()),
+        ("forward_auth", route.forward_auth.is_none()),
+    ];
+    for (key, is_missing) in guards {
         if is_missing && at.get(key).is_written() {
             wrong.key(&at.get(key), format!("`{key}` has no value"), "give it one, or remove it to let everybody in");
         }
@@ -126,8 +142,8 @@ fn options(route: &Route, at: &At<'_>, wrong: &mut Wrongs) {
                 "write `maintenance: Back at ten`, or remove the key",
             );
         }
-        Some(text) if text.len() > MAINTENANCE_BYTES_MAX => {
-            wrong.key(&page, format!("the page has more than {} KiB", MAINTENANCE_BYTES_MAX >> 10), "shorten it");
+        Some(text) if text.len() > PAGE_BYTES_MAX => {
+            wrong.key(&page, format!("the page has more than {} KiB", PAGE_BYTES_MAX >> 10), "shorten it");
         }
         Some(_) | None => {}
     }
@@ -146,6 +162,41 @@ fn buffering(route: &Route, at: &At<'_>, wrong: &mut Wrongs) {
         wrong.key(&at.get(key), format!("the streams of HTTP/2 and gRPC cannot have `{key}`"), "remove it");
     } else if route.max_body.is_some() && route.buffer == Some(Buffering::Off) {
         wrong.key(&at.get("max_body"), "`max_body` needs the buffer", "remove it, or remove `buffer: off`");
+    }
+}
+
+fn responses(route: &Route, at: &At<'_>, wrong: &mut Wrongs) {
+    if route.header_bytes() > HEADER_BYTES_MAX {
+        let message = format!("the headers have more than {} KiB", HEADER_BYTES_MAX >> 10);
+        wrong.key(&at.get("headers"), message, "let the service set them");
+    }
+    no_framing(route.headers.keys(), &at.get("headers"), wrong);
+    if route.hsts.is_some() && route.secure_domains().next().is_none() {
+        wrong.key(&at.get("hsts"), "the route has no domain with HTTPS", "leave `hsts` out");
+    }
+    if route.error_page.as_ref().is_some_and(|page| page.len() > PAGE_BYTES_MAX) {
+        wrong.key(&at.get("error_page"), format!("the page has more than {} KiB", PAGE_BYTES_MAX >> 10), "shorten it");
+    }
+}
+
+fn forward_auth(spec: &Spec, name: &Name, at: &At<'_>, wrong: &mut Wrongs) {
+    let route = &spec.routes[name];
+    let Some(auth) = &route.forward_auth else { return };
+    let at = at.get("forward_auth");
+    if route.service.is_none() {
+        wrong.key(&at, "the route has no service to protect", "leave `forward_auth` out");
+    }
+    // Any other name can be that of another app's route.
+    if spec.routes.get(&auth.route).is_some_and(|other| other.service.is_none() || other.port.is_some()) {
+        let message = format!("the route `{}` leads to no HTTP service", auth.route);
+        wrong.value(&at.get("route"), message, "name the route of the service that checks logins");
+    }
+    no_framing(&auth.copy_headers, &at.get("copy_headers"), wrong);
+}
+
+fn no_framing<'a>(names: impl IntoIterator<Item = &'a HeaderName>, at: &At<'_>, wrong: &mut Wrongs) {
+    for name in names.into_iter().filter(|name| FRAMING_HEADERS.contains(&name.as_str())) {
+        wrong.key(at, format!("the proxy sets `{name}` by itself"), "remove that header");
     }
 }
 

@@ -157,3 +157,28 @@ fn a_new_domain_does_not_open_a_closed_site() {
     assert_eq!(json!(route.domain), json!(["new.test"]));
     assert!(route.allow.is_some());
 }
+
+#[test]
+fn a_route_gets_the_defaults_of_its_app_wherever_its_domain_is_from() {
+    let socket_io = [("requirements.txt", "flask-socketio")];
+    let defaults = |sticky| json!({"buffer": "requests", "forwarded_headers": "full", "sticky": sticky});
+    for (edition, manifests, expected) in [
+        (1, &socket_io[..], json!({"buffer": null, "forwarded_headers": null, "sticky": null})),
+        (2, &[], defaults(None)),
+        (2, &socket_io, defaults(Some(true))),
+    ] {
+        for domain in ["", ", domain: a.test"] {
+            let mut shop = Shop::new("");
+            shop.apply("", "proxy: {nodes: [elsewhere]}").expect("applied");
+            let group = format!("shop-web: {{command: [v1], check: /{domain}}}");
+            let spec = format!("app: shop, edition: {edition}, sandbox: false, groups: {{{group}}}");
+            shop.push_files(files(&spec, manifests), true).pass(60);
+            shop.amend(json!({"added_domains": ["b.test"]}));
+            let route = json!(shop.world.view.routes[&name("shop-web")].spec);
+            let keys = ["buffer", "forwarded_headers", "sticky"].map(|key| (key.to_owned(), route[key].clone()));
+            assert_eq!(serde_json::Value::from_iter(keys), expected, "{spec}");
+            shop.amend(json!({"removed_domains": ["a.test", "b.test"]}));
+            assert!(shop.world.view.routes.is_empty(), "{spec}: {}", shop.last());
+        }
+    }
+}

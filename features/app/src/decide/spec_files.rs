@@ -29,6 +29,8 @@ pub(super) fn take(
     })?;
     let mut spec = parsed.spec.clone();
     inputs.choose_edition(spec.edition)?;
+    inputs.settings.uses_socket_io =
+        inputs.settings.rules.route_defaults && regrow_detect::uses_socket_io(|name| read(name).ok());
     let ReleaseInputs { cluster, wanted, settings, .. } = &*inputs;
     check_sections(cluster.as_ref(), wanted.source, &spec)?;
     if settings.rules.surge {
@@ -39,9 +41,7 @@ pub(super) fn take(
     if let Some(original) = &parsed.original {
         copy::make(wanted, original, &mut spec)?;
     }
-    if settings.rules.route_defaults {
-        spec.routes.values_mut().for_each(regrow_model::spec::Route::apply_edition_defaults);
-    }
+    spec.routes.values_mut().for_each(|route| settings.complete_route(route));
     let resolver = Resolver::new(&spec, naming(inputs))?;
     resolver.rename(&mut spec)?;
     check_variable_names(inputs)?;

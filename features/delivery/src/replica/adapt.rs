@@ -26,8 +26,10 @@ pub fn adapt(spec: &mut Spec, name: &Name, scale: f64) {
     } = spec.clone();
     *spec = Spec { services, groups, templates, jobs, governor, scripts, builds, tools, replica, ..Spec::empty(name) };
     // A replica must not order certificates for the real domains.
-    spec.routes =
-        routes.into_iter().map(|(name, it)| (name, Route { https: Https::Off, certificate: None, ..it })).collect();
+    spec.routes = routes
+        .into_iter()
+        .map(|(name, it)| (name, Route { https: Https::Off, certificate: None, hsts: None, ..it }))
+        .collect();
     (spec.proxy.http, spec.proxy.https) = (proxy.http, proxy.https);
     let Spec { groups, templates, jobs, .. } = spec;
     jobs.values_mut().for_each(|job| job.labels.clear());

@@ -10,6 +10,7 @@ use http::{HeaderMap, HeaderValue, Request, Response, StatusCode};
 use http_body_util::{BodyExt, BodyStream, Full, Limited, StreamBody};
 use hyper::body::{Body as _, Incoming};
 use hyper_util::rt::TokioIo;
+use regrow_client::exit::say;
 use std::convert::Infallible;
 use std::io;
 use std::path::PathBuf;
@@ -69,7 +70,7 @@ async fn respond(
         (body, arrival) = read_ahead::start(body, Queue::new(shared.disk.clone()));
         match arrival.await? {
             Arrival::Whole(bytes) => set_length(&mut head.headers, bytes),
-            Arrival::Partial => eprintln!("streaming a request: it is too large, or the buffer is short of disk space"),
+            Arrival::Partial => say("streaming a request: it is too large, or the buffer is short of disk space"),
             Arrival::TooLarge => return Ok(refusal(StatusCode::PAYLOAD_TOO_LARGE)),
             Arrival::Broken => return Ok(refusal(StatusCode::BAD_REQUEST)),
         }

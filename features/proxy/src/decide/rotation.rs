@@ -7,7 +7,7 @@ use regrow_control::features::network::NodeRouting;
 use regrow_control::features::registry::{Catalog, Endpoint, Origin, ProxyTargets};
 use regrow_model::proxy::DrainReport;
 use regrow_model::registry::Health;
-use regrow_model::spec::RouteProtocol;
+use regrow_model::spec::{Route, RouteProtocol};
 use regrow_model::{Digest, InstanceId, Name, Revision, Time};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -45,6 +45,13 @@ pub(crate) struct Server {
     weight: u16,
 }
 
+/// What all servers of a backend have in common.
+#[derive(Clone, Copy)]
+pub(crate) struct ServerOptions {
+    protocol: RouteProtocol,
+    pub(crate) is_sticky: bool,
+}
+
 /// All that servers follow from.
 pub(crate) struct Sources<'a> {
     pub(crate) catalog: Arc<Catalog>,
@@ -63,7 +70,7 @@ pub(crate) struct Rotation {
 }
 
 struct Backend {
-    protocol: RouteProtocol,
+    options: ServerOptions,
     servers: BTreeMap<String, State>,
 }
 
@@ -73,14 +80,24 @@ enum State {
     Parked { since: Time },
 }
 
+impl ServerOptions {
+    pub(crate) const PLAIN: ServerOptions = ServerOptions { protocol: RouteProtocol::Http, is_sticky: false };
+
+    pub(crate) fn of(route: &Route) -> ServerOptions {
+        ServerOptions { protocol: route.protocol, is_sticky: route.sticky == Some(true) }
+    }
+}
+
 impl Server {
     /// The words after its name, in a file and in `add server`.
-    pub(crate) fn settings(&self, protocol: RouteProtocol) -> String {
+    pub(crate) fn settings(&self, name: &str, options: ServerOptions) -> String {
         // One closed port says nothing about the others.
         if self.address.port() == 0 {
             return format!("{} weight {}", self.address.ip(), self.weight);
         }
-        format!("{} weight {} {POOL} {MARK_DOWN}{}", self.address, self.weight, protocol_option(protocol))
+        let id = if options.is_sticky { format!(" id {}", stable_id(name)) } else { String::new() };
+        let protocol = protocol_option(options.protocol);
+        format!("{} weight {} {POOL} {MARK_DOWN}{protocol}{id}", self.address, self.weight)
     }
 }
 
@@ -90,11 +107,11 @@ impl Rotation {
         let (mut backends, mut by_service) = (BTreeMap::new(), BTreeMap::<_, Vec<_>>::new());
         let routes = config.routes.iter();
         let routes = routes.filter_map(|(name, it)| {
-            Some((BackendId::Route(name.clone()), it.spec.service.as_ref()?, it.spec.protocol))
+            Some((BackendId::Route(name.clone()), it.spec.service.as_ref()?, ServerOptions::of(&it.spec)))
         });
-        let links = config.links.backends().into_iter().map(|(id, service)| (id, service, RouteProtocol::Http));
-        for (id, service, protocol) in routes.chain(links) {
-            backends.insert(id.clone(), Backend { protocol, servers: BTreeMap::new() });
+        let links = config.links.backends().into_iter().map(|(id, service)| (id, service, ServerOptions::PLAIN));
+        for (id, service, options) in routes.chain(links) {
+            backends.insert(id.clone(), Backend { options, servers: BTreeMap::new() });
             by_service.entry(service.clone()).or_default().push(id);
         }
         for stat in stats {
@@ -173,6 +190,9 @@ impl Backend {
     fn follow(&mut self, backend: &BackendId, wanted: &Servers, now: Time, commands: &mut Vec<String>) {
         // Weights rise first and fall last, so that a canary does not exceed its share in between.
         let (mut added, mut lowered) = (Vec::new(), Vec::new());
+        // This command computes the cookie of an added server.
+        let cookies =
+            if self.options.is_sticky { format!("; enable dynamic-cookie backend {backend}") } else { String::new() };
         for (name, server @ &Server { weight, .. }) in wanted {
             let (id, new) = (server_id(backend, name), State::InRotation { weight });
             let reweigh = || format!("set weight {id} {weight}");
@@ -184,7 +204,7 @@ impl Backend {
                 None => {
                     let check =
                         if server.address.port() == 0 { String::new() } else { format!("; enable health {id}") };
-                    (&mut added, format!("add server {id} {}{check}", server.settings(self.protocol)))
+                    (&mut added, format!("add server {id} {}{check}{cookies}", server.settings(name, self.options)))
                 }
             };
             turn.push(format!("{change}; set server {id} state ready"));
@@ -293,9 +313,17 @@ pub(crate) fn endpoint_of(server: &str) -> &str {
     server.split_once(':').map_or(server, |(endpoint, _)| endpoint)
 }
 
+/// HAProxy hashes a server's id to find its clients, so the id must be the same in every worker of every node.
+fn stable_id(server: &str) -> u64 {
+    // The lower ones are those of the detours.
+    const IDS: std::ops::Range<u64> = 16..i32::MAX as u64;
+    IDS.start + Digest::of([server.as_bytes()]).number() % (IDS.end - IDS.start)
+}
+
 fn protocol_option(protocol: RouteProtocol) -> &'static str {
     match protocol {
         RouteProtocol::Http => "",
+        RouteProtocol::Https => " ssl verify none sni req.hdr(host),field(1,:)",
         RouteProtocol::Http2 | RouteProtocol::Grpc => " proto h2",
     }
 }

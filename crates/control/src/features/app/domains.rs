@@ -42,7 +42,7 @@ pub fn add(release: &mut Release) -> Result<(), DeployError> {
 /// Refuses to remove a route that [`add`] would not bring back as it is.
 pub(super) fn check_removal(release: &Release, domains: &[Domain]) -> Result<(), DeployError> {
     for (name, route) in release.routes().filter(|(_, route)| !route.domain.is_empty() && route.redirect.is_none()) {
-        let plain = Route { domain: route.domain.clone(), service: route.service.clone(), ..Route::default() };
+        let plain = plain_route(release, route.domain.clone(), route.service.clone());
         if *route != plain && route.domain.iter().all(|domain| domains.contains(domain)) {
             return Err(DeployError::LastDomain(name.clone()));
         }
@@ -69,6 +69,13 @@ fn main_domain(release: &Release) -> Option<&Domain> {
     route.domain.first()
 }
 
+/// The route of a group that has only `domain`.
+fn plain_route(release: &Release, domain: Vec<Domain>, service: Option<Name>) -> Route {
+    let mut route = Route { domain, service, ..Route::default() };
+    release.settings.complete_route(&mut route);
+    route
+}
+
 fn create_route(release: &mut Release, domains: Vec<Domain>) -> Result<(), DeployError> {
     let is_alone = release.own_groups().count() == 1;
     let web = release.own_groups().find(|(name, _)| is_alone || is_web(name));
@@ -76,7 +83,7 @@ fn create_route(release: &mut Release, domains: Vec<Domain>) -> Result<(), Deplo
     let Some((name, service)) = web.and_then(|(name, group)| Some((name.clone(), group.service.clone()?))) else {
         return Err(DeployError::NoWebGroup(domains[0].clone()));
     };
-    let route = Route { domain: domains, service: Some(service), ..Route::default() };
+    let route = plain_route(release, domains, Some(service));
     let released = ReleaseObject { definition: Definition::Route(Box::new(route)), files: None };
     release.objects.insert(Ref::new(Kind::Route, &name), released);
     // The same default as for a `domain` in the spec.

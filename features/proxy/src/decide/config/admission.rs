@@ -1,9 +1,10 @@
 //! The rules that decide whether a request gets to the service of its route.
 
 use super::refusal::{Moment, Refusal};
-use super::{Config, Files, PEERS, ServedRoute, frontend, milliseconds};
+use super::responses::Page;
+use super::{BackendId, Config, Files, PEERS, ServedRoute, frontend, milliseconds};
 use regrow_model::Name;
-use regrow_model::spec::{Https, RateLimit, Route};
+use regrow_model::spec::{ForwardAuth, Https, RateLimit, Route};
 
 pub(super) fn render(out: &mut Files, config: &Config, name: &Name, route: &ServedRoute) {
     let spec = &route.spec;
@@ -23,17 +24,17 @@ pub(super) fn render(out: &mut Files, config: &Config, name: &Name, route: &Serv
         Refusal::unauthorized(name.as_str()).render(out, &is_wrong, moment);
         put!(out, "  http-request del-header authorization");
     }
-    if let Some(text) = spec.maintenance.as_deref().map(str::trim) {
-        let kind = if text.starts_with('<') { "html" } else { "plain" };
-        let page = out.file(format!("{text}\n"));
-        let action =
-            format!("return status 503 content-type text/{kind};charset=utf-8 file {page} hdr cache-control no-store");
+    if let Some(text) = &spec.maintenance {
+        let action = format!("return status 503 {}", Page::new(text).reply(out));
         Refusal::new("maintenance", action).render(out, "TRUE", moment);
     }
     if let Some(limit) = spec.max_body {
         let action = r#"return status 413 content-type text/plain string "413 Payload Too Large\n""#;
         let is_too_large = format!("{{ req.hdr_val(content-length) gt {} }}", limit.0);
         Refusal::new("large", action.to_owned()).render(out, &is_too_large, moment);
+    }
+    if let Some(auth) = &spec.forward_auth {
+        forward_auth(out, auth);
     }
 }
 
@@ -45,13 +46,21 @@ pub(super) fn moment(route: &Route) -> Moment {
 fn require_https(out: &mut Files, config: &Config, moment: Moment) {
     let port = config.https.first().map(|address| address.port()).filter(|port| *port != 443);
     let port = port.map(|port| format!(":{port}")).unwrap_or_default();
-    let is_plain = if config.trusts_headers() {
-        "{ var(txn.scheme) -m str http }".to_owned()
-    } else {
-        format!("{{ fe_id {} }}", frontend::HTTP_ID)
-    };
+    let is_plain = frontend::came_by(config, "http");
     Refusal::redirect(out, "plain", &format!("https://%[var(txn.host)]{port}"), &is_plain)
         .render(out, &is_plain, moment);
+}
+
+fn forward_auth(out: &mut Files, ForwardAuth { route, path, copy_headers }: &ForwardAuth) {
+    let mut copied = ",".to_owned();
+    for name in copy_headers {
+        // CGI and some WSGI servers take an underscore for a hyphen.
+        put!(out, "  http-request del-header '^{}$' -m reg", name.as_str().replace('_', "-").replace('-', "[-_]"));
+        copied += &format!("{name},");
+    }
+    put!(out, "  http-request lua.forward_auth {} {path} {copied}", BackendId::Route(route.clone()));
+    // Also after an error in Lua.
+    put!(out, "  http-request use-service lua.auth_refusal unless {{ var(txn.is_authorized) -m found }}");
 }
 
 fn limit_rate(out: &mut Files, config: &Config, limit: RateLimit, moment: Moment) {

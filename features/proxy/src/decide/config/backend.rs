@@ -2,8 +2,11 @@
 
 use super::delivery::Detour;
 use super::refusal::{Moment, Refusal};
-use super::{BackendId, Config, Files, ServedRoute, admission, buffering, delivery, frontend, milliseconds, wait_ms};
-use crate::decide::rotation::Servers;
+use super::{
+    BackendId, Config, Files, ServedRoute, admission, buffering, delivery, frontend, milliseconds, responses, sticky,
+    wait_ms,
+};
+use crate::decide::rotation::{ServerOptions, Servers};
 use regrow_model::Name;
 use regrow_model::spec::{ForwardedHeaders, Route};
 
@@ -12,23 +15,28 @@ const SAFE_METHODS: &str = "acl regrow_is_safe method GET HEAD OPTIONS";
 pub(super) fn of_route(out: &mut Files, config: &Config, name: &Name, route: &ServedRoute, servers: &Servers) {
     let backend = BackendId::Route(name.clone()).to_string();
     let spec = &route.spec;
+    let options = ServerOptions::of(spec);
     match spec.port {
         Some(_) => tcp(out, config, &backend, route),
         None => http(out, config, name, route),
     }
-    put!(out, "  timeout server {}", milliseconds(spec.timeout));
-    put!(out, "  timeout tunnel {}", milliseconds(spec.idle_timeout));
+    put!(out, "  timeout server {}ms", milliseconds(spec.timeout));
+    put!(out, "  timeout tunnel {}ms", milliseconds(spec.idle_timeout));
     spec.haproxy.iter().for_each(|line| put!(out, "  {line}"));
     if let Some(url) = &spec.redirect {
         Refusal::redirect(out, "moved", url.as_str(), "TRUE").render(out, "TRUE", admission::moment(spec));
     }
     if spec.port.is_none() && spec.service.is_some() {
+        let detours = delivery::detours(spec);
+        if options.is_sticky {
+            sticky::render(out, name, spec, &detours);
+        }
         // HAProxy warns of each rule that stands behind these.
-        for Detour { server, condition } in delivery::detours(spec) {
+        for Detour { server, condition } in detours {
             put!(out, "  use-server {server} if {condition}");
         }
     }
-    servers.iter().for_each(|(name, server)| put!(out, "  server {name} {}", server.settings(spec.protocol)));
+    servers.iter().for_each(|(name, server)| put!(out, "  server {name} {}", server.settings(name, options)));
     put!(out, "");
 }
 
@@ -53,6 +61,7 @@ fn http(out: &mut Files, config: &Config, name: &Name, route: &ServedRoute) {
     admission::render(out, config, name, route);
     buffering::render(out, spec);
     rewriting(out, config, spec);
+    responses::render(out, config, spec);
     put!(out, "  http-response set-log-level silent if {{ be_sess_rate gt {} }} {{ status lt 500 }}", spec.log_rate);
 }
 

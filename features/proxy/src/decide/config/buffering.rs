@@ -10,10 +10,12 @@ const SHORT_HEAD_BYTES: u32 = 12 << 10;
 /// The kernel takes a smaller body at once, so that no write to the service fails.
 const HEAD_START_FROM_BYTES: u32 = 64 << 10;
 
-const HAS_SHORT_BODY: &str = "regrow_has_short_body";
+pub(super) const HAS_SHORT_BODY: &str = "regrow_has_short_body";
 const IS_CHUNKED: &str = "{ req.hdr(transfer-encoding) -m found }";
 /// HTTP/2 has no header for a body of unknown length.
 const IS_STREAM: &str = "!regrow_is_safe { fc_http_major 2 } !{ req.hdr(content-length) -m found }";
+const MAY_HIDE_BODY: &str =
+    "regrow_is_safe { fc_http_major 2 } !{ req.hdr(content-length) -m found } !{ req.hdr(upgrade) -m found }";
 
 /// The detours through the buffer. Their conditions depend only on the head, because `ignore-persist` needs them before any rule.
 pub(super) fn detours(route: &Route) -> Vec<Detour> {
@@ -41,6 +43,9 @@ pub(super) fn render(out: &mut Files, route: &Route) {
     if let Some(limit) = route.max_body {
         let has_unknown_length = format!("{IS_CHUNKED} || {IS_STREAM}");
         put!(out, "  http-request set-header {BODY_MAX_HEADER} {} if {has_unknown_length}", limit.0);
+        // Its head does not show whether such a request has a body, so it takes no detour.
+        put!(out, "  http-request wait-for-body time {} at-least 1 if {MAY_HIDE_BODY}", milliseconds(route.timeout));
+        put!(out, "  http-request return status 411 if {MAY_HIDE_BODY} {{ req.body_len gt 0 }}");
     }
     put!(out, ".if !version_atleast(3.0)");
     let is_long = format!("{{ req.hdr_val(content-length) gt {HEAD_START_FROM_BYTES} }}");

@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 /// Most trusted proxies that a request may have passed.
 const HOPS_MAX: usize = 4;
 /// The id of the frontend without TLS, which is cheaper to compare than its name. The detours have 1 and 2.
-pub(super) const HTTP_ID: u8 = 3;
+const HTTP_ID: u8 = 3;
 
 /// The keys under which a request's domain is looked up: its name, the wildcard above it, and `*`.
 const DOMAIN_KEYS: [&str; 3] = ["var(txn.host)", "var(txn.host),regsub(^[^.]+,*)", "str(*)"];
@@ -47,6 +47,14 @@ pub(super) fn http(out: &mut Files, config: &Config) {
         put!(out, "  http-request set-log-level silent");
         put!(out, "  server successor unix@run/{scheme} send-proxy-v2 pool-max-conn 0\n");
     }
+}
+
+/// The condition that the client has used `http` or `https`. It is false for a request that is back from a detour.
+pub(super) fn came_by(config: &Config, scheme: &str) -> String {
+    if config.trusts_headers() {
+        return format!("{{ var(txn.scheme) -m str {scheme} }}");
+    }
+    format!("{{ fe_id {} }}", HTTP_ID + u8::from(scheme == "https"))
 }
 
 pub(super) fn listen(out: &mut Files, config: &Config, addresses: &[SocketAddr], options: &str) {

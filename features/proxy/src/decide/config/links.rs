@@ -2,11 +2,10 @@
 
 use super::{Files, HANDOVER};
 use crate::decide::backend_id::BackendId;
-use crate::decide::rotation::Servers;
+use crate::decide::rotation::{ServerOptions, Servers};
 use regrow_control::features::network::NodeRouting;
 use regrow_model::Name;
 use regrow_model::link::{LOOPBACK, LinkPorts, NAMED, PORT};
-use regrow_model::spec::RouteProtocol;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -70,7 +69,7 @@ impl Links {
             put!(out, "  server {HANDOVER} unix@run/links weight 0 send-proxy-v2");
             put!(out, "  use-server {HANDOVER} if {{ stopping }}");
             for (name, server) in servers(&backend, service) {
-                put!(out, "  server {name} {}", server.settings(RouteProtocol::Http));
+                put!(out, "  server {name} {}", server.settings(&name, ServerOptions::PLAIN));
             }
             put!(out, "");
         }

@@ -18,6 +18,8 @@ mod frontend;
 mod links;
 mod maps;
 mod refusal;
+mod responses;
+mod sticky;
 
 pub(crate) use links::Links;
 pub(crate) use maps::Map;
@@ -57,7 +59,20 @@ pub(crate) const HANDOVER: &str = "handover";
 pub(crate) const CHALLENGE_PATH: &str = "/.well-known/acme-challenge/";
 
 const PEERS: &str = "workers";
-const LUA: &str = concat!(include_str!("wait.lua"), include_str!("unanswered.lua"), include_str!("discard.lua"));
+/// A later part may call the functions of an earlier one.
+const LUA: &str = concat!(
+    include_str!("wait.lua"),
+    include_str!("unanswered.lua"),
+    include_str!("discard.lua"),
+    include_str!("forward_auth.lua")
+);
+
+/// All headers of a message must fit into one buffer. Apps keep tokens of several KiB in cookies.
+const MESSAGE_BYTES: usize = 31 << 10;
+/// The part of each buffer for the headers that the proxy always adds.
+const REWRITE_BYTES: usize = 1 << 10;
+/// The same for those of `forward_auth`, which can have a token.
+const COPIED_HEADER_BYTES: usize = 8 << 10;
 
 /// HTTP/2's own default. A stream's buffers hold so much, so it never blocks the others of its connection.
 const SMALL_WINDOW_BYTES: u32 = 65_535;
@@ -151,7 +166,7 @@ impl Config {
     ///
     /// Without one, a protected route answers 503: otherwise a shorter path would serve its requests to everybody.
     pub(crate) fn fall_back(&mut self, name: &Name, last_good: Option<&ServedRoute>, wanted: Option<&Route>) {
-        let closed = wanted.filter(|it| it.port.is_none() && (it.allow.is_some() || it.password.is_some())).map(|it| {
+        let closed = wanted.filter(|it| it.port.is_none() && is_protected(it)).map(|it| {
             let (domain, path, maintenance) =
                 (it.domain.clone(), it.path.clone(), Some(delivery::UNAVAILABLE.to_owned()));
             ServedRoute {
@@ -175,6 +190,8 @@ impl Config {
             description = description,
             socket = ADMIN_SOCKET,
             lua = lua,
+            buffer_bytes = MESSAGE_BYTES + self.rewrite_bytes(),
+            rewrite_bytes = self.rewrite_bytes(),
             window_bytes = self.window_bytes(),
             keep_alive = self.keep_alive(),
             longest_ms = longest.as_millis()
@@ -195,6 +212,17 @@ impl Config {
         }
         self.links.render(&mut out, servers);
         out
+    }
+
+    /// The room in each buffer for added headers. A body may fill the rest before the rules run, and without room they fail.
+    fn rewrite_bytes(&self) -> usize {
+        let of_route = |route: &ServedRoute| {
+            let copies_headers = route.spec.forward_auth.as_ref().is_some_and(|auth| !auth.copy_headers.is_empty());
+            // HAProxy needs some more bytes for each header than the wire does.
+            let own = route.spec.header_bytes() + 4 * route.spec.headers.len();
+            own.max(if copies_headers { COPIED_HEADER_BYTES } else { 0 })
+        };
+        REWRITE_BYTES + self.routes.values().map(of_route).max().unwrap_or_default().next_multiple_of(REWRITE_BYTES)
     }
 
     /// One window applies to all of HAProxy's connections. With a large one, a stream that flows both ways can deadlock.
@@ -236,6 +264,10 @@ impl Files {
     fn list(&mut self, purpose: &str, items: impl IntoIterator<Item = impl Display>) -> String {
         self.file(items.into_iter().fold(format!("# {purpose}\n"), |text, item| text + &item.to_string() + "\n"))
     }
+}
+
+fn is_protected(route: &Route) -> bool {
+    route.allow.is_some() || route.password.is_some() || route.forward_auth.is_some()
 }
 
 fn wait_ms(route: &Route) -> u128 {

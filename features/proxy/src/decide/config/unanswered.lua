@@ -6,27 +6,30 @@ local TIMEOUT = "<html><body><h1>504 Gateway Time-out</h1>\nThe server did not r
 -- By `BACKEND SERVER`: the failures that HAProxy does not count for the server, because they end here.
 local counts = {}
 
-local function counts_closed_connections_itself()
-  return tonumber(core.get_info().Version:match("^%d+")) >= 3
+local function major_version()
+  return tonumber(core.get_info().Version:match("^%d+"))
 end
 
-core.register_action("unanswered", { "tcp-res" }, function(txn)
+-- `page`: the route's own in base64, or `-`.
+core.register_action("unanswered", { "tcp-res" }, function(txn, content_type, page)
   local client_has_left = not txn.req:may_recv() and not txn.req:is_full() and txn.req:output() == 0
   if client_has_left then
     return
   end
   local waited_ms = txn.f:date(0, "ms") - txn:get_var("txn.regrow_sent_ms")
   local is_timeout = waited_ms >= txn.f:cur_server_timeout()
-  if is_timeout or not counts_closed_connections_itself() then
+  -- From 3.0 on, HAProxy has counted a closed connection already.
+  if is_timeout or major_version() < 3 then
     local server = txn.f:be_name() .. " " .. txn.f:srv_name()
     counts[server] = (counts[server] or 0) + 1
   end
+  local default_page = is_timeout and TIMEOUT or BAD_GATEWAY
   txn:done({
     status = is_timeout and 504 or 502,
-    headers = { ["content-type"] = { "text/html" }, ["cache-control"] = { "no-cache" } },
-    body = is_timeout and TIMEOUT or BAD_GATEWAY,
+    headers = { ["content-type"] = { content_type }, ["cache-control"] = { "no-store" } },
+    body = page == "-" and default_page or txn.sc:b64dec(page),
   })
-end)
+end, 2)
 
 core.register_cli({ "show", "unanswered" }, "the requests that each server has not responded to", function(applet)
   local lines = {}

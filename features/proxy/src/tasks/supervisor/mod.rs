@@ -115,7 +115,7 @@ impl Supervisor {
             self.master = Master::open(&proxy.agent.data).await.ok();
         }
         if proxy.state.borrow().is_none() && !self.runs() {
-            return;
+            return self.buffer.stop().await;
         }
         self.detach().await;
         proxy.state.send_replace(None);

@@ -108,6 +108,7 @@ impl KeyScan<'_> {
         self.need_if(route.port.is_some(), Privilege::Ports, "`port`");
         self.need_if(!self.boundary.may_serve(route), Domains, "a wildcard, an address, or a domain that others use");
         self.reference(Kind::Service, route.service.as_ref(), "`service`");
+        self.reference(Kind::Route, route.forward_auth.as_ref().map(|auth| &auth.route), "`forward_auth`");
     }
 
     fn job(&mut self, job: &Job) {
