@@ -53,6 +53,12 @@ scenarios! {
     a_change_disturbs_no_other_route: "reloads.sh" on 1 needs PROXY;
 }
 
+#[test]
+fn an_external_account_is_bound() {
+    needs!(ACME);
+    run("external_account.sh", 2, None);
+}
+
 /// `haproxy`: a folder of `scripts/install.sh`, whose HAProxy replaces the system's.
 fn run(name: &str, host_count: u8, haproxy: Option<&str>) {
     let python = installed(CURRENT).join("bin/python");

@@ -96,7 +96,7 @@ pub enum Feature {
     Roles,
     /// `databases` of an app.
     Databases,
-    /// The keys of [`spec::Route::has_options`].
+    /// The keys of [`spec::Route::has_options`], and `proxy.acme.external_account`.
     RouteOptions,
 }
 
@@ -264,6 +264,7 @@ impl Feature {
                 let announces = cluster.notify.values().any(|target| target.wants(spec::Topic::Deployed));
                 let used = [
                     (!cluster.proxy.is_default()).then_some(Feature::Routes),
+                    cluster.proxy.acme.external_account.as_ref().map(|_| Feature::RouteOptions),
                     (!cluster.network.is_default()).then_some(Feature::PrivateNetwork),
                     cluster.governor.budget.scope.map(|_| Feature::BudgetScope),
                     (!cluster.dashboards.is_empty()).then_some(Feature::Dashboards),

@@ -75,11 +75,31 @@ pub struct Acme {
     /// A command that sets DNS records, which wildcards need.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub dns: Option<DnsHook>,
+    /// The account that you have at the authority, which ZeroSSL and Google require.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub external_account: Option<ExternalAccount>,
+}
+
+/// The credentials with which a new ACME account is bound to an existing one. Source: RFC 8555, section 7.3.4.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ExternalAccount {
+    /// The key id.
+    pub id: String,
+    /// The HMAC key in base64, as the authority shows it.
+    pub hmac: Secret,
 }
 
 impl Default for Acme {
     fn default() -> Acme {
-        Acme { directory: "letsencrypt".to_owned(), email: None, ca: None, check: true, dns: None }
+        Acme {
+            directory: "letsencrypt".to_owned(),
+            email: None,
+            ca: None,
+            check: true,
+            dns: None,
+            external_account: None,
+        }
     }
 }
 

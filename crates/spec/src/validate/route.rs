@@ -230,6 +230,9 @@ fn proxy(proxy: &Proxy, at: &At<'_>, wrong: &mut Wrongs) {
     if let Some(ca) = &acme.ca {
         field::path(&at.get("ca"), ca, wrong);
     }
+    if let Some(account) = &acme.external_account {
+        super::job::secret(&account.hmac, &at.get("external_account").get("hmac"), wrong);
+    }
     if let Some(hook) = &acme.dns {
         let at = at.get("dns");
         if hook.command.is_empty() {

@@ -6,9 +6,10 @@ mod transport;
 pub(crate) use dns_hook::DnsCommand;
 
 use crate::decide::renewal::{Advice, Failure};
+use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use instant_acme::{
     Account, AccountBuilder, AuthorizationStatus, CertificateIdentifier, ChallengeStatus, ChallengeType, Error,
-    Identifier, NewAccount, NewOrder, Order, OrderStatus, RetryPolicy,
+    ExternalAccountKey, Identifier, NewAccount, NewOrder, Order, OrderStatus, RetryPolicy,
 };
 use regrow_http::tls::Tls;
 use regrow_model::spec::Acme;
@@ -34,6 +35,9 @@ impl From<Error> for Failure {
                 );
                 match kind {
                     "badNonce" | "orderNotReady" => Failure::Unavailable(said),
+                    "externalAccountRequired" => {
+                        Failure::Rejected(format!("{said}; set `proxy.acme.external_account`"))
+                    }
                     "accountDoesNotExist" => Failure::NoAccount(said),
                     // RFC 8555, 7.3.6 has no type for this. An account that the authority has revoked is not replaced.
                     "unauthorized" if said.contains("Account") && said.contains("deactivated") => {
@@ -55,12 +59,23 @@ impl From<Error> for Failure {
 }
 
 /// Creates an account, and returns it with its credentials. `root`: the spec's folder.
-pub(crate) async fn register(acme: &Acme, root: &str) -> Result<(Account, Secret), Failure> {
+pub(crate) async fn register(
+    acme: &Acme,
+    root: &str,
+    external: Option<&ExternalAccountKey>,
+) -> Result<(Account, Secret), Failure> {
     let contact = contact(acme);
     let contact = contact.as_deref();
     let new = NewAccount { contact: contact.as_slice(), terms_of_service_agreed: true, only_return_existing: false };
-    let (account, credentials) = builder(acme, root).create(&new, acme.url().to_owned(), None).await?;
+    let (account, credentials) = builder(acme, root).create(&new, acme.url().to_owned(), external).await?;
     Ok((account, Secret::new(serde_json::to_string(&credentials).expect("credentials always serialise"))))
+}
+
+/// Takes both alphabets of base64, with or without padding.
+pub(crate) fn external_key(id: &str, hmac: &Secret) -> Result<ExternalAccountKey, String> {
+    let encoded = hmac.expose().trim().trim_end_matches('=').replace('+', "-").replace('/', "_");
+    let key = BASE64_URL_SAFE_NO_PAD.decode(encoded).map_err(|_| "`proxy.acme.external_account.hmac` is not base64")?;
+    Ok(ExternalAccountKey::new(id.to_owned(), &key))
 }
 
 pub(crate) async fn log_in(acme: &Acme, root: &str, credentials: &Secret) -> Result<Account, Failure> {

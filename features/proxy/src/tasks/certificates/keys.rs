@@ -3,7 +3,7 @@
 use crate::client::{acme, local_authority, x509};
 use crate::decide::renewal::Failure;
 use crate::submit;
-use instant_acme::Account;
+use instant_acme::{Account, ExternalAccountKey};
 use regrow_agent::Agent;
 use regrow_control::features::route::Request;
 use regrow_model::desired::Cluster;
@@ -32,7 +32,8 @@ impl Keys {
         let (turn, settings) = (self.account_turn.lock().await, &cluster.proxy.acme);
         let (url, email) = (settings.url().to_owned(), settings.email.clone());
         let Some(stored) = self.stored().await?.accounts.remove(&url) else {
-            let (account, credentials) = acme::register(settings, &cluster.root).await?;
+            let external = self.external_key(cluster).await?;
+            let (account, credentials) = acme::register(settings, &cluster.root, external.as_ref()).await?;
             let credentials = self.agent.seal(ACCOUNT_LABEL, credentials).await?;
             let new = AcmeAccount { thumbprint: account.key_thumbprint().to_owned(), email, credentials };
             self.change(|keys| _ = keys.accounts.insert(url, new)).await?;
@@ -66,6 +67,12 @@ impl Keys {
         }
         let authority = self.stored().await?.authority.ok_or("the cluster's authority was removed")?;
         Ok((authority.certificate, self.agent.unseal(AUTHORITY_LABEL, &authority.key).await?))
+    }
+
+    async fn external_key(&self, cluster: &Cluster) -> Result<Option<ExternalAccountKey>, String> {
+        let Some(account) = &cluster.proxy.acme.external_account else { return Ok(None) };
+        let hmac = self.agent.secrets.one("proxy.acme.external_account.hmac", &account.hmac, &cluster.root).await?;
+        acme::external_key(&account.id, &hmac).map(Some)
     }
 
     async fn stored(&self) -> Result<ProxyKeys, String> {
