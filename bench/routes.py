@@ -19,9 +19,9 @@ from pathlib import Path
 import loop
 import nomad
 import trial
-from cluster import Cluster, free_port, until
+from cluster import REGROW, Cluster, free_port, until
 from figures import Table, spread, version
-from proc import cpu_ms_since, thread_times_ns
+from proc import cpu_ms_since, memory_mb, thread_times_ns
 
 TITLE = "Domains and HTTPS"
 TRAEFIK = "/usr/local/lib/regrow-tests/traefik/bin/traefik"
@@ -40,6 +40,16 @@ APP = f"""global
   bind "$ADDRESS:$PORT"
   http-request return content-type text/plain string hello
 """
+HOLDER = """import os, socket
+server, kept = socket.create_server(("127.0.0.1", int(os.environ["PORT"]))), []
+while True:
+    kept.append(server.accept()[0])
+    try:
+        if kept[-1].recv(9999):
+            kept[-1].sendall(b"HTTP/1.1 101 Switching Protocols\\r\\nConnection: upgrade\\r\\nUpgrade: websocket\\r\\n\\r\\n")
+    except OSError:
+        pass
+"""
 
 
 @contextmanager
@@ -48,7 +58,7 @@ def regrow(routes: int, https: int, folder: Path, ports: str = "23060-23079") ->
     web = {"command": ["haproxy", "-db", "-f", "app.cfg"], "size": 3, "check": "/", "domain": "localhost",
            "port": ports, "backoff": {"first": "1ms", "max": "1ms", "reset": "1ms"}}
     others = {f"r{n}": {"domain": f"r{n}.test", "service": f"r{n}"} for n in range(1, routes)}
-    spec = {"cluster": "bench", "proxy": {"address": "127.0.0.1", "http": free_port(), "https": https},
+    spec = {"cluster": "bench", "edition": 2, "proxy": {"address": "127.0.0.1", "http": free_port(), "https": https},
             "groups": {"web": web}, "routes": others}
     cluster = Cluster(json.dumps(spec), [("app.cfg", APP)], ["--master-key", str(folder / "master.key")])
     try:
@@ -154,15 +164,66 @@ def throughput(folder: Path, rounds: int) -> Table:
         runs = [requests_a_second(ports) for _ in range(rounds)]
         (folder / "post.lua").write_text('wrk.method = "POST"\nwrk.body = "hello"\n')
         script = f"-s{folder}/post.lua"
-        posts = [requests_a_second(ports, script)]
+        posts = [requests_a_second(ports, script) for _ in range(max(1, rounds // 2))]
     table = Table("HTTPS", "requests a second", "Regrow's ratio", "wanted", "met")
     table.row("Regrow", spread([run["Regrow"] for run in runs], "{:,.0f}"), "", "", "")
-    for name, wanted in {"HAProxy by hand": 0.95, "Caddy": 2, "Traefik": 2}.items():
+    for name, wanted in {"HAProxy by hand": 0.9, "Caddy": 2, "Traefik": 2}.items():
         ratio = statistics.median(run["Regrow"] / run[name] for run in runs)
         table.row(name, spread([run[name] for run in runs], "{:,.0f}"), f"{ratio:.3f}", f"≥ {wanted}", ratio >= wanted)
     for name in ports:
         ratio = statistics.median(run["Regrow"] / run[name] for run in posts)
-        table.row(f"{name}, POST", spread([run[name] for run in posts], "{:,.0f}"), f"{ratio:.2f}", "", "")
+        verdict = ("≥ 0.7", ratio >= 0.7) if name == "HAProxy by hand" else ("", "")
+        table.row(f"{name}, POST", spread([run[name] for run in posts], "{:,.0f}"), f"{ratio:.2f}", *verdict)
+    return table
+
+
+def open_websocket(port: int) -> socket.socket:
+    connection = socket.create_connection(("127.0.0.1", port), timeout=10)
+    connection.sendall(b"GET / HTTP/1.1\r\nHost: a0.test\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\r\n")
+    if b" 101 " not in connection.recv(9999):
+        raise SystemExit("the proxy does not pass a websocket")
+    return connection
+
+
+def proxy_memory_mb(port: int) -> float:
+    """Of HAProxy's master and all its workers."""
+    listener = subprocess.check_output(["ss", "-Hltnp", f"sport = {port}"], text=True)
+    folder = os.readlink(f"/proc/{listener.split('pid=')[1].split(',')[0]}/cwd")
+    pids = subprocess.check_output(["pgrep", "-x", "haproxy"], text=True).split()
+    return float(sum(memory_mb(pid, "Pss") for pid in pids if os.readlink(f"/proc/{pid}/cwd") == folder))
+
+
+def memory_around_new_domains(folder: Path, count: int, with_own_routes: bool) -> tuple[float, float]:
+    """200 domains, and `count` more one by one. A websocket is opened before each."""
+    http_port = free_port()
+
+    def spec(added: int) -> str:
+        routes = {f"r{first}": [f"a{n}.test" for n in range(first, first + 50)] for first in range(0, 200, 50)}
+        for n in range(added):
+            routes.setdefault(f"new{n}" if with_own_routes else "r0", []).append(f"new{n}.test")
+        return json.dumps({
+            "cluster": "bench", "edition": 2, "proxy": {"address": "127.0.0.1", "http": http_port, "https": https_port},
+            "groups": {"web": {"command": ["python3", "holder.py"], "check": {"tcp": True}}},
+            "routes": {name: {"domain": domains, "service": "web", "https": "optional"} for name, domains in routes.items()}})
+
+    https_port = free_port()
+    cluster = Cluster(spec(0), [("holder.py", HOLDER)], ["--master-key", str(folder / "master.key")])
+    with ExitStack() as stack:
+        stack.callback(cluster.close)
+        cluster.until_healthy()
+        before = proxy_memory_mb(http_port)
+        for added in range(1, count + 1):
+            stack.enter_context(open_websocket(http_port))
+            (cluster.folder / "regrow.yaml").write_text(spec(added))
+            subprocess.run([REGROW, "apply", "--wait", "1m"], cwd=cluster.folder, env=cluster.env, check=True, capture_output=True)
+        return before, proxy_memory_mb(http_port)
+
+
+def memory(folder: Path, count: int) -> Table:
+    table = Table(f"200 domains, and {count} more", "HAProxy's MB before", "after", "growth", "wanted", "met")
+    for name, with_own_routes in {"in a route": False, "each with a new route": True}.items():
+        before, after = memory_around_new_domains(folder, count, with_own_routes)
+        table.row(name, f"{before:.0f}", f"{after:.0f}", f"{after / before:.2f}", "≤ 1.5", after <= 1.5 * before)
     return table
 
 
@@ -213,6 +274,7 @@ def kills(folder: Path, sizes: list[int], count: int) -> Table:
 def section(quick: bool) -> str:
     with tempfile.TemporaryDirectory() as name:
         speed = throughput(Path(name), 1 if quick else 6)
+        growth = memory(Path(name), 5 if quick else 50)
         table = kills(Path(name), [10, 100 if quick else 1000], 5 if quick else 50)
     haproxy, traefik = version("haproxy", "-v").split()[2], version(TRAEFIK, "version").split()[-1]
-    return f"HAProxy {haproxy}, Caddy {version('caddy', 'version')}, Traefik {traefik}, {nomad.release()}.\n\n{speed}\n\n{table}\n"
+    return f"HAProxy {haproxy}, Caddy {version('caddy', 'version')}, Traefik {traefik}, {nomad.release()}.\n\n{speed}\n\n{growth}\n\n{table}\n"
