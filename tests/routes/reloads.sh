@@ -35,6 +35,9 @@ is 200 code https://shop.test/admin
 is 2 loads 1
 
 echo "--- rate limits"
+# For its first ten seconds, HAProxy waits for the counters of a predecessor, and passes none on.
+peers() { echo 'show peers' | curl -sS --unix-socket "/proc/$(pids 1 haproxy | tail -n 1)/cwd/run/admin" telnet://admin; }
+soon has 'id=workers disabled=0 flags=0x[0-9a-f]*[37bf] ' peers
 for expected in 200 200 429; do is $expected code http://limited.test; done
 apply ''
 is 3 loads 1
