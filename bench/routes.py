@@ -46,7 +46,8 @@ while True:
     kept.append(server.accept()[0])
     try:
         if kept[-1].recv(9999):
-            kept[-1].sendall(b"HTTP/1.1 101 Switching Protocols\\r\\nConnection: upgrade\\r\\nUpgrade: websocket\\r\\n\\r\\n")
+            kept[-1].sendall(b"HTTP/1.1 101 Switching Protocols\\r\\nConnection: upgrade\\r\\nUpgrade: websocket\\r\\n"
+                             b"Sec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=\\r\\n\\r\\n")
     except OSError:
         pass
 """
@@ -179,7 +180,8 @@ def throughput(folder: Path, rounds: int) -> Table:
 
 def open_websocket(port: int) -> socket.socket:
     connection = socket.create_connection(("127.0.0.1", port), timeout=10)
-    connection.sendall(b"GET / HTTP/1.1\r\nHost: a0.test\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\r\n")
+    connection.sendall(b"GET / HTTP/1.1\r\nHost: a0.test\r\nConnection: upgrade\r\nUpgrade: websocket\r\n"
+                       b"Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Version: 13\r\n\r\n")
     if b" 101 " not in connection.recv(9999):
         raise SystemExit("the proxy does not pass a websocket")
     return connection
