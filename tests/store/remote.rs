@@ -230,13 +230,19 @@ fn an_agent_that_waits_for_its_store_says_so() {
     assert!(refused.contains("an agent uses the data folder"), "{refused}");
 }
 
-/// The store fails after the agent has taken its name, and before it has read the records.
+/// The store fails after the agent has taken its name: at its first read of the records, of the queue, or of the cluster's id.
 #[test]
 fn an_agent_that_loses_its_store_while_it_starts_waits_for_it() {
     needs!("etcd");
+    for key in ["/regrow/desired/halt", "/regrow/job/queue/", "/regrow/cluster-id"] {
+        starts_although_the_store_fails_at(key);
+    }
+}
+
+fn starts_although_the_store_fails_at(key: &'static str) {
     let etcd = Etcd::start(1);
     let is_broken = Arc::new(AtomicBool::new(true));
-    let relay = start_relay(etcd.urls().trim_start_matches("http://"), b"/regrow/desired/halt", is_broken.clone());
+    let relay = start_relay(etcd.urls().trim_start_matches("http://"), key.as_bytes(), is_broken.clone());
     let mut cluster = Cluster::empty();
     cluster.start(&["agent", "--node", "one", "--store", &format!("http://{relay}")]);
     until("it says why it does not serve", || {

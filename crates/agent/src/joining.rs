@@ -84,6 +84,20 @@ impl StoreWait<'_> {
     }
 }
 
+/// Repeats a later step of the start for as long as the store is unavailable, as during an election.
+pub async fn when_available<T, Step>(listeners: &Listeners, step: impl Fn() -> Step) -> regrow_store::Result<T>
+where
+    Step: Future<Output = regrow_store::Result<T>>,
+{
+    let mut wait = StoreWait { listeners, is_announced: false };
+    loop {
+        match step().await {
+            Err(error @ regrow_store::Error::Unavailable { .. }) => wait.pause(&error).await,
+            result => return result,
+        }
+    }
+}
+
 /// Waits for the store, and reads all records.
 pub(crate) async fn as_control_node(
     node: &Name,

@@ -76,7 +76,7 @@ pub use background::{Memo, Task, Ticker};
 pub use feature::{Feature, Phase, SpecCheck, source};
 pub use folder::is_in_use;
 pub use inbox::StopReason;
-pub use joining::DirectStore;
+pub use joining::{DirectStore, when_available};
 pub use revocation::exchange as publish_revocations;
 pub use runtime::Runtime;
 pub(crate) use service_manager::NOTIFY_SOCKET;

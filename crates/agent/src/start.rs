@@ -247,9 +247,9 @@ impl ListeningAgent {
 
         let journal = Journal::new(&settings.data);
         tasks.start(Task::new("audit-log", journal.clone(), Journal::run));
-        let guard = access::open(&settings, store.clone(), &journal, &mut tasks).await?;
+        let guard = access::open(&settings, store.clone(), &listeners, &journal, &mut tasks).await?;
         let queue = match &direct {
-            Some(direct) => queue::open(&settings.jobs.place, store.clone(), direct.switch.changes()).await.map(Some),
+            Some(direct) => open_queue(&settings, &store, direct, &listeners).await.map(Some),
             None => Ok(None),
         };
         let queue = queue.map_err(|error| Failure::failed(format!("cannot open the queue of runs: {error}")))?;
@@ -291,6 +291,21 @@ impl ListeningAgent {
         };
         Ok(Setup { agent, settings, listeners, guard, direct, joined })
     }
+}
+
+async fn open_queue(
+    settings: &Settings,
+    store: &Arc<dyn Store>,
+    direct: &DirectStore,
+    listeners: &Listeners,
+) -> Result<Arc<dyn regrow_queue::Queue>, regrow_queue::Error> {
+    let open = || async {
+        match queue::open(&settings.jobs.place, store.clone(), direct.switch.changes()).await {
+            Err(regrow_queue::Error::Store(error)) => Err(error),
+            other => Ok(other),
+        }
+    };
+    joining::when_available(listeners, open).await?
 }
 
 fn uplink(settings: &Settings, folder: &folder::Folder, record: Node, key: &Key) -> Uplink {

@@ -1,7 +1,7 @@
 //! The cluster's id, which all agents on a store tell their clients alike.
 
 use regrow_agent::record_store::unavailable;
-use regrow_client::credentials::{Access, Endpoints};
+use regrow_agent::{Setup, when_available};
 use regrow_client::exit::Failure;
 use regrow_model::key::CLUSTER_ID;
 use regrow_store::{
@@ -13,17 +13,14 @@ use regrow_store::{
 ///
 /// Without a record it is `own` if the store is hosted here. Otherwise it is what the store itself tells, so that clients
 /// can change between its members and agents, and is recorded.
-pub async fn cluster_id(
-    store: &dyn Store,
-    elsewhere: Option<&Endpoints>,
-    access: &Access,
-    own: u64,
-) -> Result<u64, Failure> {
-    if let Some(endpoints) = elsewhere {
-        let told = access.open(endpoints, "--store")?.cluster().await.map_err(unavailable)?;
-        return record_cluster_id(store, told).await.map_err(unavailable);
+pub async fn cluster_id(Setup { agent, settings, listeners, .. }: &Setup, own: u64) -> Result<u64, Failure> {
+    let store = &*agent.store;
+    if let Some(endpoints) = &settings.store {
+        let remote = settings.access.open(endpoints, "--store")?;
+        let record = || async { record_cluster_id(store, remote.cluster().await?).await };
+        return when_available(listeners, record).await.map_err(unavailable);
     }
-    let found = store.range(RangeRequest::key(CLUSTER_ID)).await.map_err(unavailable)?;
+    let found = when_available(listeners, || store.range(RangeRequest::key(CLUSTER_ID))).await.map_err(unavailable)?;
     Ok(recorded(&found).unwrap_or(own))
 }
 

@@ -19,9 +19,9 @@ use tokio::sync::watch;
 
 /// Serves the etcd API on its listeners, and the store in the data folder on its socket.
 pub async fn start(setup: &mut Setup, store: DirectStore) -> Result<Feature, Failure> {
-    let Setup { agent, settings, listeners, .. } = setup;
-    let own = Identity::new(agent.node.as_str(), listeners.etcd_urls.clone());
-    let cluster = cluster_id(&*agent.store, settings.store.as_ref(), &settings.access, own.cluster()).await?;
+    let own = Identity::new(setup.agent.node.as_str(), setup.listeners.etcd_urls.clone());
+    let cluster = cluster_id(setup, own.cluster()).await?;
+    let Setup { agent, listeners, .. } = setup;
     let (members, known) = watch::channel(agent.inspect(|it| members_of(it.view())).await.unwrap_or_default());
     let api = EtcdApi::new(Arc::new(store.switch), own.among(cluster, known), setup.guard.clone());
     let mut servers: Vec<_> = listeners.etcd.drain(..).map(|listener| serve(listener, api.clone()).boxed()).collect();

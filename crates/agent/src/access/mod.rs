@@ -8,6 +8,8 @@ pub use journal::Journal;
 
 use crate::background::{Task, Tasks};
 use crate::config::Settings;
+use crate::listeners::Listeners;
+use crate::when_available;
 pub use follow::record;
 use regrow_api::access::{Audit, Guard};
 use regrow_client::exit::Failure;
@@ -24,6 +26,7 @@ use tokio::sync::Mutex;
 pub(super) async fn open(
     settings: &Settings,
     store: Arc<dyn Store>,
+    listeners: &Listeners,
     journal: &Journal,
     tasks: &mut Tasks,
 ) -> Result<Guard, Failure> {
@@ -37,8 +40,9 @@ pub(super) async fn open(
         return Ok(guard);
     }
     let unavailable = |error: Error| Failure::failed(format!("cannot read the tokens in the store: {error}"));
-    record_first_token(settings, &*store).await.map_err(unavailable)?;
-    let follower = follow::Follower::begin(store, guard.clone()).await.map_err(unavailable)?;
+    when_available(listeners, || record_first_token(settings, &*store)).await.map_err(unavailable)?;
+    let follower = when_available(listeners, || follow::Follower::begin(store.clone(), guard.clone()));
+    let follower = follower.await.map_err(unavailable)?;
     tasks.start(Task::new("tokens", Arc::new(Mutex::new(follower)), async |it, ticker| {
         it.lock().await.run(ticker).await
     }));
