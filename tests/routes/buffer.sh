@@ -63,7 +63,9 @@ for version in --http1.1 --http2; do
         has '413 Payload Too Large' post files.test 3M $version -H "$length"
     done
 done
-is 411 code --http2 https://files.test -X GET -T - <4K
+# HAProxy 2.6 can reset the stream before curl has read the refusal, so only the log is sure to show it.
+code --http2 https://files.test -X GET -T - <4K || true
+soon has '"status":411' regrow logs route/files
 
 echo "--- a body that the disk cannot take is streamed"
 has "^$(digest 100M)" post shop.test 100M

@@ -5,7 +5,11 @@ use bytes::Bytes;
 use http_body_util::combinators::BoxBody;
 use http_body_util::{BodyExt, LengthLimitError, StreamBody};
 use hyper::body::Frame;
+use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
+
+/// Longest time for the rest of a body that has exceeded its limit.
+const DISCARD_MAX: Duration = Duration::from_secs(30);
 
 pub(super) type BodyError = Box<dyn std::error::Error + Send + Sync>;
 pub(super) type Body = BoxBody<Bytes, BodyError>;
@@ -83,9 +87,21 @@ impl Pump {
                 }
             }
             Some(Ok(Err(trailers))) => self.end(Some(Ok(trailers)), Arrival::Whole(self.bytes)),
-            Some(Err(error)) if error.is::<LengthLimitError>() => self.end(Some(Err(error)), Arrival::TooLarge),
+            Some(Err(error)) if error.is::<LengthLimitError>() => {
+                let _ = tokio::time::timeout(DISCARD_MAX, self.discard_rest()).await;
+                self.end(Some(Err(error)), Arrival::TooLarge);
+            }
             Some(Err(error)) => self.end(Some(Err(error)), Arrival::Broken),
             None => self.end(None, Arrival::Whole(self.bytes)),
+        }
+    }
+
+    /// Before 3.0, HAProxy loses a response that comes while the client still sends.
+    async fn discard_rest(&mut self) {
+        while let Some(item) = self.source.frame().await {
+            if item.is_err_and(|error| !error.is::<LengthLimitError>()) {
+                return;
+            }
         }
     }
 
