@@ -60,7 +60,7 @@ pub struct Route {
     /// Answers every request with 503 and this text, which is HTML if it begins with `<`. At most 12 KiB.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub maintenance: Option<String>,
-    /// What the proxy receives before it passes it on, so that a slow client holds no worker of the service.
+    /// The messages that the proxy receives whole before it forwards them, so that a slow client holds no worker of the service.
     /// Default: `requests` in edition 2 or with `max_body`, otherwise `off`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub buffer: Option<Buffering>,
@@ -271,7 +271,7 @@ impl Route {
         }
     }
 
-    /// What the proxy buffers. Only a buffer can enforce `max_body` on a body of unknown length.
+    /// The effective value of `buffer`. Only a buffer can enforce `max_body` on a body of unknown length.
     pub fn buffering(&self) -> Buffering {
         match (self.buffer, self.max_body) {
             _ if self.service.is_none() => Buffering::Off,

@@ -32,7 +32,7 @@ struct Pump {
     source: Body,
     queue: Queue,
     bytes: u64,
-    /// What follows the queue but cannot go into it. No more is read until it is sent.
+    /// The frame or error that follows the queue but cannot go into it. No more is read until it is sent.
     held: Option<Item>,
     is_at_end: bool,
     arrival: Option<oneshot::Sender<Arrival>>,

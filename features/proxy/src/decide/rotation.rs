@@ -45,7 +45,7 @@ pub(crate) struct Server {
     weight: u16,
 }
 
-/// What all servers of a backend have in common.
+/// The settings that all servers of a backend share.
 #[derive(Clone, Copy)]
 pub(crate) struct ServerOptions {
     protocol: RouteProtocol,

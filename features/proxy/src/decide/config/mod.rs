@@ -82,7 +82,7 @@ const LARGE_WINDOW_BYTES: u32 = 1 << 20;
 /// So many of the longest names fit into a line of the list of certificates.
 const EXCEPTIONS_MAX: usize = 250;
 
-/// What HAProxy is to serve, other than endpoints and certificates.
+/// The routes, listeners and links that HAProxy serves, without endpoints and certificates.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Config {
     pub(crate) settings: Proxy,
