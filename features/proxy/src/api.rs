@@ -8,7 +8,7 @@
 
 use crate::decide::canary::Reading;
 use crate::decide::renewal;
-use crate::start::submit;
+use crate::state::submit;
 use crate::wire::{AUTHORITY, COUNTERS, OWN_TRAFFIC, RETRY, ROUTES, TRAFFIC};
 use crate::{Proxy, Traffic};
 use axum::Json;

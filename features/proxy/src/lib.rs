@@ -26,9 +26,13 @@ mod metrics;
 #[cfg(feature = "agent")]
 mod start;
 #[cfg(feature = "agent")]
+mod state;
+#[cfg(feature = "agent")]
 mod tasks;
 mod wire;
 
 pub use decide::traffic::{Counts, RECENT_MINUTES, RouteTraffic, Series, Traffic};
 #[cfg(feature = "agent")]
-pub use start::{Proxy, start};
+pub use start::start;
+#[cfg(feature = "agent")]
+pub use state::Proxy;

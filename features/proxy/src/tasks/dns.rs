@@ -2,7 +2,7 @@
 
 use crate::client::dns_provider::{ProviderError, Zone};
 use crate::client::resolver::lookup;
-use crate::start::submit;
+use crate::state::submit;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use regrow_agent::{Agent, Ticker};

@@ -2,7 +2,7 @@
 
 use crate::Proxy;
 use crate::decide::rotation::drain_progress;
-use crate::start::submit;
+use crate::state::submit;
 use regrow_agent::Ticker;
 use regrow_control::features::route::{Request, runs_proxy};
 use regrow_model::observed::EndpointState;

@@ -1,6 +1,6 @@
 //! The leader records when no more visitors come to a drained node. A node that leaves the cluster waits for that.
 
-use crate::start::submit;
+use crate::state::submit;
 use regrow_agent::{Agent, Ticker};
 use regrow_control::features::route::{Request, remaining_visitors};
 use regrow_model::{View, desired};

@@ -8,7 +8,7 @@ use crate::client::local_authority;
 use crate::client::reachability::DomainCheck;
 use crate::client::x509::{self, Checked};
 use crate::decide::renewal::{self, Advice, Failure, Step};
-use crate::start::submit;
+use crate::state::submit;
 use instant_acme::Account;
 use regrow_agent::Agent;
 use regrow_control::features::route::{self, Request};

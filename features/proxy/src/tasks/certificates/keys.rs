@@ -2,7 +2,7 @@
 
 use crate::client::{acme, local_authority, x509};
 use crate::decide::renewal::Failure;
-use crate::start::submit;
+use crate::state::submit;
 use instant_acme::{Account, ExternalAccountKey};
 use regrow_agent::Agent;
 use regrow_control::features::route::Request;
