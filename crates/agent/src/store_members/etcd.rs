@@ -39,17 +39,17 @@ pub(super) struct MemberOrder {
 
 /// The addresses at which the member listens.
 #[derive(Clone, Copy)]
-pub(super) enum Listening {
-    AtOwnAddress,
+pub(super) enum BindScope {
+    NodeAddress,
     /// Behind NAT, packets for the node's address arrive with another one.
-    Everywhere,
+    AllAddresses,
 }
 
-impl Listening {
+impl BindScope {
     fn url(self, advertised: &str) -> String {
         match (self, advertised.rsplit_once(':')) {
-            (Listening::Everywhere, Some((_, port))) => format!("https://0.0.0.0:{port}"),
-            (Listening::Everywhere, None) | (Listening::AtOwnAddress, _) => advertised.to_owned(),
+            (BindScope::AllAddresses, Some((_, port))) => format!("https://0.0.0.0:{port}"),
+            (BindScope::AllAddresses, None) | (BindScope::NodeAddress, _) => advertised.to_owned(),
         }
     }
 }
@@ -83,24 +83,32 @@ pub(super) const ENVIRONMENT: [(&str, &str); 2] = [
     ("GOGC", "50"),
 ];
 
+/// Why the member's process cannot be prepared.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum PrepareError {
+    #[error("this node has no keys, and the members of a store need them: `regrow init --help`")]
+    NoKeys,
+    #[error("cannot write {}: {error}", path.display())]
+    Write { path: PathBuf, error: std::io::Error },
+}
+
 /// The etcd process. Only nodes of the cluster can connect: both ports require their certificates.
 pub(super) fn process(
     data: &Path,
     quota: Quota,
-    listening: Listening,
+    bind_scope: BindScope,
     ordered: &MemberOrder,
-) -> Result<Process, String> {
-    let keys = Folder::found(data)
-        .ok_or("this node has no keys, and the members of a store need them: `regrow init --help`")?;
+) -> Result<Process, PrepareError> {
+    let keys = Folder::found(data).ok_or(PrepareError::NoKeys)?;
     let MemberOrder { member, token } = ordered;
     let folder = data.join(FOLDER);
     let mut command = vec![PROGRAM.to_owned()];
     let mut add = |name: &str, value: &str| command.push(format!("--{name}={value}"));
     add("name", &member.name);
     add("data-dir", &data_folder(&folder, ordered).to_string_lossy());
-    add("listen-client-urls", &listening.url(&member.client));
+    add("listen-client-urls", &bind_scope.url(&member.client));
     add("advertise-client-urls", &member.client);
-    add("listen-peer-urls", &listening.url(&member.peer));
+    add("listen-peer-urls", &bind_scope.url(&member.peer));
     add("initial-advertise-peer-urls", &member.peer);
     add("initial-cluster", &member.initial);
     add("initial-cluster-state", if member.joins { "existing" } else { "new" });
@@ -108,9 +116,9 @@ pub(super) fn process(
     // etcd reads its authorities when it starts. The copy tells which ones it has read.
     let authorities = folder.join(AUTHORITIES);
     std::fs::copy(keys.path(CA), &authorities)
-        .map_err(|error| format!("cannot write {}: {error}", authorities.display()))?;
+        .map_err(|error| PrepareError::Write { path: authorities.clone(), error })?;
     std::fs::write(folder.join(REVOKED), revoked(&keys).unwrap_or_default())
-        .map_err(|error| format!("cannot write to {}: {error}", folder.display()))?;
+        .map_err(|error| PrepareError::Write { path: folder.join(REVOKED), error })?;
     for prefix in ["", "peer-"] {
         for (name, path) in [
             ("cert-file", keys.path(NODE)),

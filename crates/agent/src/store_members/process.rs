@@ -1,7 +1,7 @@
 //! The process of etcd that is this node's member of the store.
 
 use super::super::{OWN_PROGRAM, StopReason};
-use super::etcd::{self, FOLDER, Listening, MemberOrder};
+use super::etcd::{self, BindScope, FOLDER, MemberOrder};
 use crate::config::Settings;
 use crate::quota::Quota;
 use regrow_backoff::Backoff;
@@ -48,7 +48,7 @@ pub(crate) struct MemberProcess(Arc<Mutex<Inner>>);
 struct Inner {
     data: PathBuf,
     quota: Quota,
-    listening: Listening,
+    bind_scope: BindScope,
     ordered: Option<MemberOrder>,
     /// Opened when there is a member.
     world: Option<(LocalNode, mpsc::Receiver<Observation>)>,
@@ -95,7 +95,7 @@ impl MemberProcess {
         let mut inner = Inner {
             data: data.to_owned(),
             quota: settings.quota,
-            listening: if settings.is_behind_nat { Listening::Everywhere } else { Listening::AtOwnAddress },
+            bind_scope: if settings.is_behind_nat { BindScope::AllAddresses } else { BindScope::NodeAddress },
             ordered,
             world: None,
             incarnation: 0,
@@ -257,9 +257,9 @@ impl Inner {
         if self.is_lost {
             return self.failed(format!("its data is gone: there is no {}", data.display()));
         }
-        let mut process = match etcd::process(&self.data, self.quota, self.listening, &ordered) {
+        let mut process = match etcd::process(&self.data, self.quota, self.bind_scope, &ordered) {
             Ok(process) => process,
-            Err(error) => return self.failed(error),
+            Err(error) => return self.failed(error.to_string()),
         };
         process.command.extend(self.next_flag.map(str::to_owned));
         let Some((world, _)) = &self.world else { return };
