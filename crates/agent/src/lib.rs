@@ -89,5 +89,4 @@ pub use store_members::RECOVERY_REQUEST;
 pub use store_members::addresses as store_addresses;
 pub use store_members::installed_version as installed_etcd;
 
-/// Regrow's own program, also when its file was replaced by an upgrade meanwhile (proc(5)).
-pub const OWN_PROGRAM: &str = "/proc/self/exe";
+pub use regrow_sys::OWN_PROGRAM;

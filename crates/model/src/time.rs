@@ -22,8 +22,9 @@ impl Time {
 
     /// The time of day with milliseconds, UTC: `03:12:44.120`.
     pub fn time_of_day(self) -> String {
-        let (ms, s) = (self.0 % 1000, self.0 / 1000);
-        format!("{:02}:{:02}:{:02}.{ms:03}", s / 3600 % 24, s / 60 % 60, s % 60)
+        let millis = self.0 % 1000;
+        let seconds = self.0 / 1000;
+        format!("{:02}:{:02}:{:02}.{millis:03}", seconds / 3600 % 24, seconds / 60 % 60, seconds % 60)
     }
 
     /// Date and time of day in UTC, to the second: `2026-12-23T07:00:00Z`.

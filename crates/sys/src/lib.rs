@@ -6,9 +6,12 @@ pub mod file;
 pub mod random;
 pub mod tls;
 
-/// The path by which this program can be read or run. On Linux, that also works after an upgrade has replaced its file.
+/// Regrow's own program on Linux, also after an upgrade has replaced its file. Source: proc(5).
+pub const OWN_PROGRAM: &str = "/proc/self/exe";
+
+/// [`OWN_PROGRAM`], for code that also runs on macOS.
 pub fn own_program() -> std::path::PathBuf {
-    if cfg!(target_os = "linux") { "/proc/self/exe".into() } else { std::env::current_exe().unwrap_or_default() }
+    if cfg!(target_os = "linux") { OWN_PROGRAM.into() } else { std::env::current_exe().unwrap_or_default() }
 }
 
 /// Locks a mutex, also after a thread has panicked with it: one failed task must not take the others down.

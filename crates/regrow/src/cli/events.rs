@@ -60,7 +60,9 @@ impl Events {
 }
 
 fn text(event: &Event) -> String {
-    let (at, kind, object) = (event.at.time_of_day(), event.kind, event.object.to_string());
+    let at = event.at.time_of_day();
+    let kind = event.kind;
+    let object = event.object.to_string();
     let mut line = format!("{at}Z  {object:<20}  {kind:<15}  {}  [{}]\n", plain(&event.message), event.cause);
     for detail in event.detail.iter().flat_map(|detail| detail.trim_end().lines()) {
         line.push_str(&format!("{:15}{}\n", "", plain(detail)));

@@ -35,13 +35,15 @@ pub(super) struct Rotate {
 
 impl NewKey {
     pub(super) fn run(self) -> Result<(), Failure> {
-        let (key, file) = (Key::generate(), self.file.display());
+        let key = Key::generate();
+        let file = self.file.display();
         let masters = MasterKeys::new(MasterKeySource::File(self.file.clone()));
         let is_first = !self.file.metadata().is_ok_and(|found| found.len() > 0 || !found.is_file());
         if !is_first {
             masters.read().map_err(Failure::usage)?;
         }
-        let (id, at) = (key.id(), regrow_client::format::at(regrow_client::clock::now()));
+        let id = key.id();
+        let at = regrow_client::format::at(regrow_client::clock::now());
         masters.prepend(&[key], &format!("created {at}")).map_err(Failure::failed)?;
         let next = if is_first { "Without it, no secret can be opened." } else { "Then run `regrow secret rotate`." };
         say(format!(
