@@ -39,8 +39,9 @@ pub(super) fn arguments() -> Vec<OsString> {
     std::env::args_os().collect()
 }
 
-pub(super) fn hide_old_names(command: clap::Command) -> clap::Command {
-    command
+/// The usual help of `--data` names commands that the client lacks.
+pub(super) fn adjust_help(command: clap::Command) -> clap::Command {
+    command.mut_arg("data", |flag| flag.help("The data folder of an agent on this machine"))
 }
 
 /// Whether an agent on this machine uses a data folder.

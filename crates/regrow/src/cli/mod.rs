@@ -81,7 +81,7 @@ enum Command {
 }
 
 fn command() -> clap::Command {
-    variant::hide_old_names(Cli::command())
+    variant::adjust_help(Cli::command())
 }
 
 /// Parses the command line and runs it.

@@ -18,7 +18,7 @@ use std::process::ExitCode;
 use tokio::runtime::Runtime;
 
 pub(super) use regrow_agent::is_in_use;
-pub(super) use regrow_serf::cli::hide_old_names;
+pub(super) use regrow_serf::cli::hide_old_names as adjust_help;
 
 pub(super) const VERSION: &str = env!("REGROW_VERSION");
 /// The end of `regrow --help`, and of the error for an unknown command.
