@@ -64,7 +64,10 @@ main() {
     work=$(mktemp -d "$prefix/bin/.regrow-XXXXXX")
     trap 'rm -rf "$work"' EXIT
     fetch SHA256SUMS
-    line=$(tr -d '\r' <"$work/SHA256SUMS" | grep -E -m 1 "^[0-9a-f]{64} [ *]regrow-[-+.0-9A-Za-z]*-$build\.tar\.gz$") ||
+    # An editor may have changed the ends of its lines.
+    sums=$(tr '\r' '\n' <"$work/SHA256SUMS" | grep -Eo '[0-9a-f]{64} [ *][^[:space:]]+') ||
+        fail "the release's SHA256SUMS has no checksums; nothing was installed"
+    line=$(echo "$sums" | grep -E -m 1 " [ *]regrow-[-+.0-9A-Za-z]*-$build\.tar\.gz$") ||
         fail "the release has no build for $build"
     name=${line##*[ *]}
     echo "Fetching $name" >&2

@@ -22,8 +22,11 @@ echo >>"$archive"
 has 'is damaged.*nothing was installed' exits 1 "${install[@]}"
 has 'cannot fetch SHA256SUMS' exits 1 "${install[@]}" --from $WEB/missing
 has 'use https' exits 1 "${install[@]}" --from http://10.77.0.1.example.test/release
+mkdir empty && touch empty/SHA256SUMS
+has 'has no checksums' exits 1 "${install[@]}" --from empty
 is '' find laptop -type f
 mv whole "$archive"
+sed -i 's/$/ \r/' web/release/SHA256SUMS
 has 'Installed regrow .*PATH' "${install[@]}"
 is $WEB/release cat laptop/share/regrow/release
 
