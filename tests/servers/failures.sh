@@ -1,6 +1,7 @@
 #!/bin/bash
 # A system without etcd, a closed port, a taken port, a damaged download and a failed package are each named, and the same command then
-# finishes. An etcd that is too old for the store is refused. `node upgrade` updates the programs that came with the release.
+# finishes. An etcd that is too old for the store is refused, and a kernel without needed modules is named.
+# `node upgrade` updates the programs that came with the release.
 # shellcheck source=tests/backups/machines.sh
 . "$REPOSITORY/tests/backups/machines.sh"
 # shellcheck source=tests/servers/servers.sh
@@ -59,6 +60,15 @@ rent_server 5 debian-12
 add=(regrow node add root@10.77.0.5 --yes --dry-run --release '')
 has "its system has etcd 3.4, and the store's members run 3.5" exits 3 "${add[@]}" --role control
 has 'joins as a worker' "${add[@]}"
+
+echo '--- a kernel without modules'
+modules=m5/usr/lib/modules/$(uname -r)
+mkdir -p "$modules"
+echo 'kernel/net/netfilter/xt_conntrack.ko.xz:' >"$modules/modules.dep"
+lacks 'lacks the module' "${add[@]}"
+echo 'kernel/net/netfilter/nf_tables.ko.xz:' >"$modules/modules.dep"
+rm m5/usr/bin/wireguard-go
+has 'n5: its kernel lacks the module xt_conntrack.*lacks the module wireguard' "${add[@]}"
 
 echo '--- an update of the programs'
 member() { inside "$1" pgrep -x etcd; }

@@ -36,6 +36,12 @@ fn firewalls_follow_the_nodes() {
 }
 
 #[test]
+fn nodes_move_to_new_addresses() {
+    needs!(SERVERS, "conntrack", Installed("database-channel"));
+    run("moves.sh", 5);
+}
+
+#[test]
 fn the_install_script_and_the_package_run_the_example() {
     needs!(SERVERS);
     run("install.sh", 3);
@@ -50,14 +56,12 @@ fn cargo_installs_from_git() {
     assert!(status.success(), "{status}");
 }
 
+/// nextest runs `packaging/dist.sh` first.
 #[test]
-#[ignore = "make soak: it compiles Regrow twice"]
+#[ignore = "make soak: it compiles Regrow three times"]
 fn an_arm64_server_joins_an_x86_cluster() {
     needs!(SERVERS, Installed("qemu-user"));
     let release = concat!(env!("CARGO_MANIFEST_DIR"), "/../target/dist");
-    let build = concat!(env!("CARGO_MANIFEST_DIR"), "/../packaging/dist.sh");
-    let status = std::process::Command::new(build).arg(release).status().expect("packaging/dist.sh runs");
-    assert!(status.success(), "{status}");
     script::run("servers/arm64.sh", 4, &[], &[("INSTALLED", installed("").as_os_str()), ("DIST", release.as_ref())]);
 }
 

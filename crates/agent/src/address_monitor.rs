@@ -33,6 +33,15 @@ pub(super) async fn prepare(settings: &Settings) -> Result<(), Failure> {
     }
 }
 
+/// Removes a public address that the node no longer has. Otherwise the machine could not reach its next owner until a reboot.
+pub async fn remove_from_loopback(address: IpAddr) {
+    let mut command = program::command("ip");
+    command.args(["address", "delete", &address.to_string(), "dev", "lo"]);
+    if let Err(why) = program::output(&mut command, &[], program::LOCAL_TIMEOUT).await {
+        tracing::debug!("{address} was not removed from the loopback interface: {why}");
+    }
+}
+
 /// `None`: the address is chosen at each start.
 pub(super) fn task(agent: &Agent, settings: &Settings) -> Option<Task> {
     let monitor = Monitor { agent: agent.clone(), address: settings.address?, is_behind_nat: settings.is_behind_nat };
@@ -53,9 +62,7 @@ async fn watch(Monitor { agent, address, is_behind_nat }: Monitor, mut ticker: T
         }
         let problem = (was_own && !is_own).then(|| {
             format!(
-                "the machine no longer has the node's address {address}; restore it, or run `regrow node remove {}` and \
-                 `regrow node add` with the new address",
-                agent.node
+                "the machine no longer has the node's address {address}; restore it, or run `regrow node add MACHINE --moved`"
             )
         });
         agent.report_condition(Subject::Address, problem).await;

@@ -5,7 +5,7 @@
 //! a [`Feature`]. [`Setup::serve`] starts their tasks and serves their routes, and [`Runtime::run`] waits for the end.
 
 pub mod access;
-mod address_monitor;
+pub mod address_monitor;
 pub mod agent;
 pub mod api;
 pub mod background;

@@ -49,7 +49,9 @@ pub fn issue(folder: &Folder, certificate: &str, now: i64) -> Result<String, Fai
     if issued.iter().any(|(_, info)| is_replaced(info)) {
         return refuse("was replaced by one with another key: copy that to the node, or revoke it");
     }
-    if let Some((known, _)) = of_its_key().rfind(|(_, info)| !info.is_due(now) && info.issuer == old.issuer) {
+    // A node that has moved has certificates for several addresses.
+    let is_successor = |info: &super::CertificateInfo| info.issuer == old.issuer && info.names == old.names;
+    if let Some((known, _)) = of_its_key().rfind(|(_, info)| !info.is_due(now) && is_successor(info)) {
         return Ok(pem("CERTIFICATE", known));
     }
     let new = authority.renew(&old)?;

@@ -54,6 +54,7 @@ pub struct Init {
 /// Examples:
 ///   regrow node join join.token
 ///   REGROW_JOIN_TOKEN=rgwj_… regrow node join --tag zone=b
+///   regrow node join join.token --moved --address 10.0.0.13
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
 pub struct Join {
@@ -65,6 +66,9 @@ pub struct Join {
     /// How long to try while the cluster does not answer
     #[arg(long, value_name = "TIME", default_value = "2m", value_parser = humantime::parse_duration)]
     wait: Duration,
+    /// This machine is a node whose address has changed, or whose store has another address. It keeps its name and its data
+    #[arg(long, requires = "address")]
+    moved: bool,
     #[command(flatten)]
     node: NodeFlags,
 }
@@ -89,6 +93,15 @@ pub(super) struct NodeFlags {
     /// With --no-service, the agent's settings file
     #[arg(long, value_name = "FILE", default_value = SYSTEM_CONFIG, requires = "no_service")]
     config: PathBuf,
+}
+
+/// The cluster's response to a machine that asks to join.
+enum Outcome {
+    Admitted(NodeSettings, Admission),
+    /// The certificate is for the key that the node has already.
+    Moved(NodeSettings, Admission),
+    /// Its certificate is not revoked, so nothing was asked.
+    AlreadyNode,
 }
 
 impl Init {
@@ -148,18 +161,18 @@ impl Join {
             }
         }
         let admitted = retry(self.wait, async || self.ask_any(&token, &machine).await).await?;
-        let Some((settings, admission)) = admitted else {
-            self.node.check_unchanged(&machine)?;
-            return finish(&machine, false).await;
+        let (settings, admission) = match admitted {
+            Outcome::Admitted(settings, admission) => (settings, admission),
+            Outcome::Moved(settings, admission) => return finish_move(&machine, settings, &admission).await,
+            Outcome::AlreadyNode => {
+                self.node.check_unchanged(&machine)?;
+                return finish(&machine, false).await;
+            }
         };
         machine.staging.write(NODE, &admission.certificate)?;
         admission.gossip_key.iter().try_for_each(|key| machine.staging.write(GOSSIP, &format!("{key}\n")))?;
         let master_keys: Vec<Key> = admission.master_keys.iter().filter_map(|text| Key::parse(text)).collect();
-        let upstream = match admission.control.is_empty() {
-            true => Upstream::Store(admission.store.join(",")),
-            false => Upstream::Control(admission.control.join(",")),
-        };
-        let settings = NodeSettings { upstream, shares_keys: admission.shares_keys, ..settings };
+        let settings = NodeSettings { upstream: upstream(&admission), shares_keys: admission.shares_keys, ..settings };
         machine.commit(&settings, &master_keys, &[]).await?;
         finish(&machine, true).await
     }
@@ -183,14 +196,10 @@ impl Join {
         }
     }
 
-    /// Asks one agent after the other. `None`: this machine is a node, and its certificate is not revoked.
-    async fn ask_any(
-        &self,
-        token: &Token,
-        machine: &LocalMachine,
-    ) -> Result<Option<(NodeSettings, Admission)>, Failure> {
+    /// Asks one agent after the other.
+    async fn ask_any(&self, token: &Token, machine: &LocalMachine) -> Result<Outcome, Failure> {
         let mut failures = Vec::new();
-        for agent in self.via.map_or_else(|| token.agents.clone(), |via| vec![via.to_string()]) {
+        for agent in self.agents(token, machine) {
             match self.ask(token, &agent, machine).await {
                 Ok(admitted) => return Ok(admitted),
                 Err(failure) => failures.push(failure),
@@ -203,31 +212,44 @@ impl Join {
         Err(Failure::new(failures.first().map_or(Code::Usage, |first| first.code), lines.join("\n  ")))
     }
 
-    async fn ask(
-        &self,
-        token: &Token,
-        agent: &str,
-        machine: &LocalMachine,
-    ) -> Result<Option<(NodeSettings, Admission)>, Failure> {
+    fn agents(&self, token: &Token, machine: &LocalMachine) -> Vec<String> {
+        if let Some(via) = self.via {
+            return vec![via.to_string()];
+        }
+        // If this node hosts the store, the token may name only its former address.
+        let own = machine.own_api().filter(|_| self.moved && !machine.flags.has_upstream());
+        own.iter().map(SocketAddr::to_string).chain(token.agents.iter().cloned()).collect()
+    }
+
+    async fn ask(&self, token: &Token, agent: &str, machine: &LocalMachine) -> Result<Outcome, Failure> {
         let client = handshake::connect(token, agent, &machine.staging).await;
-        if let Some(own) = Folder::found(&machine.data) {
-            // A node starts also while its cluster is down.
-            let (revoked, _) = keys::revoked_serials(&machine.staging.path(CRL))?;
-            let is_last = self.via.is_some() || token.agents.last().is_some_and(|last| last == agent);
-            if (client.is_ok() || is_last) && !revoked.contains(&own.certificate(NODE)?.1.raw_serial) {
-                return Ok(None);
-            }
+        let (revoked, _) = keys::revoked_serials(&machine.staging.path(CRL))?;
+        let own = Folder::found(&machine.data).map(|folder| folder.certificate(NODE)).transpose()?;
+        let valid = own.map(|(_, certificate)| certificate).filter(|own| !revoked.contains(&own.raw_serial));
+        // A node starts also while its cluster is down.
+        let is_last = self.via.is_some() || token.agents.last().is_some_and(|last| last == agent);
+        if valid.is_some() && !self.moved && (client.is_ok() || is_last) {
+            return Ok(Outcome::AlreadyNode);
         }
         let client = client?;
         let settings = self.node.settings(machine, agent.to_socket_addrs().ok().and_then(|mut all| all.next()))?;
+        let key_folder = match &valid {
+            Some(own) if own.subject != settings.node.as_str() => {
+                let why = format!("this machine is the node {}, and a node cannot be renamed", own.subject);
+                return Err(Failure::new(Code::Refused, why));
+            }
+            Some(_) => &Folder::of(&machine.data),
+            None => &machine.staging,
+        };
         let request = JoinRequest {
             token: token.to_text().expose().to_owned(),
             node: settings.node.clone(),
             address: settings.address,
-            signing_request: signing_request::create(&machine.staging, NODE_KEY)?,
+            signing_request: signing_request::create(key_folder, NODE_KEY)?,
             can_be_worker: true,
         };
-        Ok(Some((settings, client.post(JOIN, &request).await?)))
+        let admission = client.post(JOIN, &request).await?;
+        Ok(if valid.is_some() { Outcome::Moved(settings, admission) } else { Outcome::Admitted(settings, admission) })
     }
 }
 
@@ -256,7 +278,7 @@ impl NodeFlags {
         Err(Failure::new(
             Code::Refused,
             format!(
-                "this machine has the keys of {node}, {difference}\n  if it is a copy, remove {}; to change a node, run `regrow node remove {node}` first",
+                "this machine has the keys of {node}, {difference}\n  if it is a copy, remove {}; if its address has changed, add --moved; to rename it, run `regrow node remove {node}` first",
                 machine.data.display()
             ),
         ))
@@ -295,6 +317,31 @@ pub(super) fn first_certificate(settings: &NodeSettings) -> Result<CertificateRe
     let subject = settings.node.to_string();
     let names = keys::names(&subject, &[settings.address.to_string()])?;
     Ok(CertificateRequest { subject, purpose: keys::Purpose::Node, names, lifetime: CERTIFICATE_LIFETIME })
+}
+
+fn upstream(admission: &Admission) -> Upstream {
+    if admission.control.is_empty() {
+        Upstream::Store(admission.store.join(","))
+    } else {
+        Upstream::Control(admission.control.join(","))
+    }
+}
+
+async fn finish_move(machine: &LocalMachine, settings: NodeSettings, admission: &Admission) -> Result<(), Failure> {
+    let (_, former) = Folder::of(&machine.data).certificate(NODE)?;
+    let is_admitted_as_worker = !admission.control.is_empty();
+    if former.is_of_worker() != is_admitted_as_worker {
+        return Err(Failure::new(
+            Code::Refused,
+            "the join token is for the other role, and a node that moves keeps its own",
+        ));
+    }
+    let upstream = if machine.flags.has_upstream() { upstream(admission) } else { Upstream::None };
+    let settings = NodeSettings { upstream, shares_keys: admission.shares_keys, ..settings };
+    machine.commit_move(&settings, &admission.certificate).await?;
+    machine.start().await?;
+    say(format!("The node {} has the address {} now.", settings.node, settings.address));
+    Ok(())
 }
 
 pub(super) async fn finish(machine: &LocalMachine, is_new: bool) -> Result<(), Failure> {

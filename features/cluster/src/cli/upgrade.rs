@@ -258,7 +258,7 @@ fn check<'a>(
         }
     }
     let misfit = package.build.misfit(machine).filter(|_| !machine.digests.contains(&package.build.sha256));
-    misfit.map_or(Ok(node), |why| Err(refuse(&why)))
+    misfit.map_or(Ok(node), |why| Err(refuse(&why.to_string())))
 }
 
 async fn current(cluster: &Client) -> Result<Status, Failure> {

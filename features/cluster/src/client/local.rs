@@ -5,8 +5,8 @@
 
 use super::scripts;
 use crate::decide::settings::NodeSettings;
-use regrow_agent::config::{self, Flags};
-use regrow_agent::{STORE_SOCKET, is_in_use};
+use regrow_agent::config::{self, Flags, ListenAddress};
+use regrow_agent::{STORE_SOCKET, address_monitor, is_in_use};
 use regrow_client::exit::{Code, Failure, say};
 use regrow_client::keys::{self, Folder};
 use regrow_encryption::{Key, MasterKeySource, MasterKeys};
@@ -14,6 +14,7 @@ use regrow_model::key::{ROOT, SECRETS};
 use regrow_store::{Engine, RangeRequest, Remote, Store};
 use regrow_sys::file;
 use std::fs::File;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 /// The folder of `cluster restore`. It has a copy of the master key.
@@ -82,12 +83,7 @@ impl LocalMachine {
         master_keys: &[Key],
         restored: &[PathBuf],
     ) -> Result<(), Failure> {
-        if self.has_service {
-            scripts::run_here(scripts::SERVICE, "stop").await?;
-        }
-        if is_in_use(&self.data) {
-            return Err(Failure::new(Code::Refused, "an agent runs here: stop it, and run this command again"));
-        }
+        self.stop().await?;
         let masters = self.master_keys();
         if !master_keys.is_empty() && matches!(masters.source(), MasterKeySource::File(_)) {
             masters.prepend(master_keys, "the cluster's").map_err(Failure::failed)?;
@@ -113,6 +109,34 @@ impl LocalMachine {
         let keys = Folder::of(&self.data);
         let moved = std::fs::rename(self.staging.as_path(), keys.as_path());
         moved.and_then(|()| file::sync_folder_of(keys.as_path())).map_err(cannot("write", keys.as_path()))
+    }
+
+    /// Gives the node its new address. Its instances keep running, and an interrupted command can be repeated.
+    pub(crate) async fn commit_move(&self, settings: &NodeSettings, certificate: &str) -> Result<(), Failure> {
+        self.stop().await?;
+        let former_public = self.flags.address.filter(|former| self.flags.behind_nat && *former != settings.address);
+        if let Some(former) = former_public {
+            address_monitor::remove_from_loopback(former).await;
+        }
+        Folder::of(&self.data).write(keys::NODE, certificate)?;
+        self.write_settings(settings)
+    }
+
+    /// The HTTP API of this machine's agent, on loopback.
+    pub(crate) fn own_api(&self) -> Option<SocketAddr> {
+        let Some(ListenAddress::At(listener)) = self.flags.http else { return None };
+        let loopback = if listener.is_ipv6() { IpAddr::from(Ipv6Addr::LOCALHOST) } else { Ipv4Addr::LOCALHOST.into() };
+        Some(SocketAddr::new(loopback, listener.port()))
+    }
+
+    async fn stop(&self) -> Result<(), Failure> {
+        if self.has_service {
+            scripts::run_here(scripts::SERVICE, "stop").await?;
+        }
+        if is_in_use(&self.data) {
+            return Err(Failure::new(Code::Refused, "an agent runs here: stop it, and run this command again"));
+        }
+        Ok(())
     }
 
     /// Installs the programs that a node needs, and starts the agent.

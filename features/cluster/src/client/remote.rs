@@ -6,6 +6,7 @@ use super::scripts;
 use crate::decide::machine::Machine;
 use crate::decide::nat;
 use crate::decide::plan::Format;
+use crate::decide::problem::Misfit;
 use crate::decide::programs::{Program, SystemVersion};
 use crate::decide::release::ReleaseFile;
 use regrow_client::confirm::{ask_hidden, can_ask};
@@ -86,6 +87,7 @@ impl RemoteMachine {
         let certificate = parse_certificates(&machine.certificate).first().map(certificate_info).transpose()?;
         machine.certified =
             certificate.iter().flat_map(|info| &info.names).filter_map(|name| name.parse().ok()).collect();
+        machine.is_worker = certificate.as_ref().is_some_and(|info| info.is_of_worker());
         machine.node = certificate.and_then(|info| info.subject.parse().ok());
         Ok(machine)
     }
@@ -109,7 +111,7 @@ impl RemoteMachine {
             Format::Deb => "deb",
             Format::Rpm => "rpm",
             Format::Tar => "tar",
-            Format::Client => unreachable!("the client fits no machine"),
+            Format::Client => return Err(Failure::new(Code::Refused, Misfit::Client)),
         };
         let path = packages.fetch(package).await?;
         self.upload(&path, scripts::INSTALL, &format!("{format} {}", package.build.sha256)).await

@@ -31,6 +31,8 @@ pub(crate) struct Machine {
     pub(crate) taken_ports: BTreeSet<u16>,
     /// Those of `etcd`, `haproxy`, `wg`, `iptables`, `dpkg`, `rpm` and `systemd` that it has.
     pub(crate) programs: BTreeSet<String>,
+    /// The modules that a node needs, and that its kernel certainly lacks.
+    pub(crate) missing_modules: Vec<String>,
     /// The versions of etcd and HAProxy, where they run.
     pub(crate) program_versions: BTreeMap<Program, ProgramVersion>,
     /// The SHA-256 of the archives of those that came with a release of Regrow.
@@ -49,6 +51,8 @@ pub(crate) struct Machine {
     /// The name and the addresses in that certificate.
     pub(crate) node: Option<Name>,
     pub(crate) certified: Vec<IpAddr>,
+    /// That certificate is a worker's.
+    pub(crate) is_worker: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -112,6 +116,7 @@ impl Machine {
             udp_ports: ports("udp-port").collect(),
             taken_ports: ports("port").chain(ports("udp-port")).filter(|port| !own_ports.contains(port)).collect(),
             programs: all("has").map(str::to_owned).collect(),
+            missing_modules: all("lacks-module").map(|name| name.replace(char::is_control, "")).collect(),
             version: one("version").strip_prefix("regrow ").map(str::to_owned),
             is_packaged: one("packaged") == "yes",
             can_join: one("can-join") == "yes",
@@ -127,6 +132,7 @@ impl Machine {
             certificate: text("certificate"),
             node: None,
             certified: Vec::new(),
+            is_worker: false,
         }
     }
 

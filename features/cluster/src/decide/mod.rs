@@ -6,6 +6,7 @@ pub(crate) mod machine;
 pub(crate) mod nat;
 pub(crate) mod plan;
 pub(crate) mod ports;
+pub(crate) mod problem;
 pub(crate) mod programs;
 pub(crate) mod release;
 pub(crate) mod settings;

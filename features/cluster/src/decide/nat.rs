@@ -16,6 +16,20 @@ pub(crate) fn outer_address(machine: &Machine, resolved: &[IpAddr]) -> Option<Ip
     outer.copied().filter(|_| has_ipv4 && !is_direct)
 }
 
+/// For a node behind NAT that has moved: its settings have the former public address, and ssh has connected to `dialed`.
+pub(crate) fn replace_public_address(machine: &mut Machine, dialed: IpAddr) {
+    let Some(former) = machine.nat_address.filter(|former| machine.is_node_behind_nat && *former != dialed) else {
+        return;
+    };
+    // The laptop may be in the machine's private network, and learns nothing about the public address then.
+    if machine.addresses.contains(&dialed) && !is_public(dialed) {
+        return;
+    }
+    machine.nat_address = Some(dialed).filter(|dialed| !machine.addresses.contains(dialed));
+    machine.addresses.retain(|address| *address != former);
+    machine.addresses.insert(0, dialed);
+}
+
 /// Whether the addresses alone show that private ones will not do. `nodes`: the addresses of the cluster's nodes.
 pub(crate) fn needs_public_addresses(machines: &[&Machine], nodes: &[IpAddr]) -> bool {
     let new = machines.iter().filter(|machine| machine.node.is_none());
@@ -46,6 +60,20 @@ mod tests {
         assert_eq!(outer(&["2001:db8::2", "203.0.113.2"]), Some(address("203.0.113.2")));
         for direct in [&["203.0.113.2", "10.0.0.2"][..], &["127.0.0.1"], &["2001:db8::2"], &[]] {
             assert_eq!(outer(direct), None, "{direct:?}");
+        }
+    }
+
+    #[test]
+    fn a_moved_node_gets_the_public_address_that_ssh_has_used() {
+        let after = |dialed: &str| {
+            let mut machine = machine("10.0.0.2\naddress 203.0.113.9\nnat-address 203.0.113.1");
+            replace_public_address(&mut machine, address(dialed));
+            (machine.nat_address, machine.addresses.contains(&address("203.0.113.1")))
+        };
+        assert_eq!(after("203.0.113.2"), (Some(address("203.0.113.2")), false));
+        assert_eq!(after("203.0.113.9"), (None, false), "it is no longer behind NAT");
+        for unchanged in ["203.0.113.1", "10.0.0.2"] {
+            assert_eq!(after(unchanged), (Some(address("203.0.113.1")), true), "{unchanged}");
         }
     }
 

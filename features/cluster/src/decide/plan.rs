@@ -1,6 +1,7 @@
 //! Checks a machine, and plans how it becomes a node.
 
 use super::machine::{AgentState, Machine};
+use super::problem::{Misfit, Problem, Problems};
 use ipnet::IpNet;
 use regrow_model::Name;
 use std::collections::BTreeMap;
@@ -40,6 +41,8 @@ pub(crate) enum Entry {
     New,
     /// It has keys of the cluster, but is no running node: it was interrupted, stopped or removed.
     Returning,
+    /// Its own address has changed, or that of the node with the store. It keeps its name, its key and its data.
+    Moved,
     Member,
 }
 
@@ -54,71 +57,83 @@ pub(crate) struct Plan {
 }
 
 /// Plans one machine after the other, so that no two get one name or address.
+#[derive(Default)]
 pub(crate) struct Planner {
     pub(crate) network: Option<IpNet>,
     /// The cluster's nodes with their addresses.
     pub(crate) nodes: BTreeMap<Name, IpAddr>,
     /// Those of all machines in the command.
     pub(crate) host_names: Vec<String>,
+    /// The user says that nodes have new addresses.
+    pub(crate) accepts_moves: bool,
     pub(crate) planned: Vec<Plan>,
 }
 
 impl Planner {
-    /// The error has a line for each problem.
-    pub(crate) fn plan(&mut self, machine: &Machine, build: &Build, wanted: Option<&Name>) -> Result<Plan, String> {
+    pub(crate) fn plan(&mut self, machine: &Machine, build: &Build, wanted: Option<&Name>) -> Result<Plan, Problems> {
         let listed = machine.node.as_ref().and_then(|node| self.nodes.get(node)).copied();
-        let address = listed.map_or_else(|| self.address(machine), Ok)?;
-        let entry = match (&machine.node, listed) {
-            (None, _) => Entry::New,
-            (Some(_), Some(_)) if machine.agent != AgentState::Stopped => Entry::Member,
-            (Some(_), _) => Entry::Returning,
+        let is_at_listed_address = listed.is_some_and(|address| machine.addresses.contains(&address));
+        let entry = match machine.node {
+            None => Entry::New,
+            Some(_) if self.accepts_moves && !is_at_listed_address => Entry::Moved,
+            Some(_) if listed.is_some() && machine.agent != AgentState::Stopped => Entry::Member,
+            Some(_) => Entry::Returning,
+        };
+        let address = match listed {
+            Some(address) if entry != Entry::Moved => address,
+            _ => self.address(machine)?,
         };
         let node = machine.node.as_ref().or(wanted).cloned().unwrap_or_else(|| self.name(machine, address));
         // A package can repair a node that does not start. For one that runs there is `node upgrade`.
         let is_kept = machine.can_join && build.architecture.is_some() && (entry != Entry::New || machine.is_packaged);
         let installs = entry != Entry::Member && !is_kept && !machine.digests.contains(&build.sha256);
+        let plan = Plan { node, address, is_behind_nat: machine.nat_address == Some(address), entry, installs };
 
         let mut problems = if entry == Entry::New { problems(machine) } else { Vec::new() };
-        problems.extend(build.misfit(machine).filter(|_| installs));
-        if !machine.addresses.contains(&address) {
-            problems.push(format!(
-                "it has the keys of {node}, but not its address {address}\n  if it is a copy, remove its /var/lib/regrow; if the address has changed, run `regrow node remove {node}` first"
-            ));
-        } else if let Some(network) = self.network.filter(|network| !network.contains(&address)) {
-            problems.push(format!(
-                "it is a node at {address}: to move it into {network}, run `regrow node remove {node}` first"
-            ));
+        if installs {
+            problems.extend(build.misfit(machine).map(Problem::Package));
         }
+        problems.extend(self.address_problem(machine, &plan));
         if entry != Entry::New && !machine.can_join && machine.agent != AgentState::Stopped {
-            problems.push("it is a node with an earlier release: run `regrow node upgrade` first".to_owned());
+            problems.push(Problem::EarlierRelease);
         }
-        if wanted.is_some_and(|wanted| *wanted != node) {
-            problems.push(format!("it is the node {node}, and a node cannot be renamed"));
+        if wanted.is_some_and(|wanted| *wanted != plan.node) {
+            problems.push(Problem::Renamed(plan.node.clone()));
         }
-        if let Some(other) = self.planned.iter().find(|it| it.node == node || it.address == address) {
-            problems.push(format!("{} ({}) in this command has the same name or address", other.node, other.address));
-        }
-        let other = self.nodes.iter().find(|(name, ip)| entry == Entry::New && (**name == node || **ip == address));
-        problems.extend(other.map(|(name, _)| {
-            format!(
-                "the node {name} has this name or address: if that machine is gone, run `regrow node remove {name}`"
-            )
-        }));
+        problems.extend(self.conflicts(&plan));
         if !problems.is_empty() {
-            return Err(problems.join("\n  "));
+            return Err(Problems(problems));
         }
-        let plan = Plan { node, address, is_behind_nat: machine.nat_address == Some(address), entry, installs };
         self.planned.push(plan.clone());
         Ok(plan)
     }
 
-    fn address(&self, machine: &Machine) -> Result<IpAddr, String> {
+    fn address_problem(&self, machine: &Machine, plan: &Plan) -> Option<Problem> {
+        let Plan { node, address, .. } = plan.clone();
+        if !machine.addresses.contains(&address) {
+            return Some(Problem::AddressLost { node, address });
+        }
+        let network = self.network.filter(|network| !network.contains(&address))?;
+        Some(Problem::OutsideNetwork { node, address, network })
+    }
+
+    /// The other machines and nodes that have the planned name or address.
+    fn conflicts(&self, plan: &Plan) -> impl Iterator<Item = Problem> {
+        let in_command = self.planned.iter().find(|other| other.node == plan.node || other.address == plan.address);
+        let in_cluster = self.nodes.iter().find(|(name, address)| match plan.entry {
+            Entry::New => **name == plan.node || **address == plan.address,
+            Entry::Moved => **name != plan.node && **address == plan.address,
+            Entry::Returning | Entry::Member => false,
+        });
+        let given_twice =
+            in_command.map(|other| Problem::GivenTwice { node: other.node.clone(), address: other.address });
+        given_twice.into_iter().chain(in_cluster.map(|(name, _)| Problem::TakenBy(name.clone())))
+    }
+
+    fn address(&self, machine: &Machine) -> Result<IpAddr, Problem> {
         let fitting = machine.addresses.iter().filter(|ip| self.network.is_none_or(|network| network.contains(*ip)));
         let found = fitting.min_by_key(|ip| !machine.certified.contains(ip));
-        found.copied().ok_or_else(|| match self.network {
-            Some(network) => format!("it has no address in {network}"),
-            None => "it has no address that other machines could reach".to_owned(),
-        })
+        found.copied().ok_or(self.network.map_or(Problem::NoAddress, Problem::NoAddressIn))
     }
 
     /// Machines from one image often have one host name. Then the address tells them apart.
@@ -134,17 +149,17 @@ impl Planner {
 
 impl Build {
     /// Why it cannot be installed on a machine.
-    pub(crate) fn misfit(&self, machine: &Machine) -> Option<String> {
+    pub(crate) fn misfit(&self, machine: &Machine) -> Option<Misfit> {
         let lacks = |program: &str| !machine.programs.contains(program);
-        let why = match (self.format, self.architecture.as_ref().filter(|it| **it != machine.architecture)) {
-            (Format::Client, _) => "this program is the client, which has no agent for it".to_owned(),
-            (_, Some(own)) => format!("its processor is {}, and this program is for {own}", machine.architecture),
-            (Format::Deb, _) if lacks("dpkg") => "it cannot install a .deb".to_owned(),
-            (Format::Rpm, _) if lacks("rpm") => "it cannot install an .rpm".to_owned(),
-            _ if machine.is_packaged && !self.is_packaged() => "it has Regrow from a .deb or an .rpm".to_owned(),
-            _ => return None,
-        };
-        Some(format!("{why}: give the place of this release with --release, or a package with --package FILE"))
+        let other_architecture = self.architecture.clone().filter(|own| *own != machine.architecture);
+        match (self.format, other_architecture) {
+            (Format::Client, _) => Some(Misfit::Client),
+            (_, Some(program)) => Some(Misfit::Architecture { machine: machine.architecture.clone(), program }),
+            (Format::Deb, _) if lacks("dpkg") => Some(Misfit::NoDpkg),
+            (Format::Rpm, _) if lacks("rpm") => Some(Misfit::NoRpm),
+            _ if machine.is_packaged && !self.is_packaged() => Some(Misfit::Packaged),
+            _ => None,
+        }
     }
 
     pub(crate) fn is_packaged(&self) -> bool {
@@ -152,29 +167,22 @@ impl Build {
     }
 }
 
-fn problems(machine: &Machine) -> Vec<String> {
+fn problems(machine: &Machine) -> Vec<Problem> {
     let mut problems = Vec::new();
     if machine.system != "Linux" {
-        problems.push(format!("it runs {}, and Regrow needs Linux", machine.system));
+        problems.push(Problem::NotLinux(machine.system.clone()));
     }
-    for (port, purpose) in PORTS.iter().filter(|(port, _)| machine.taken_ports.contains(port)) {
-        problems
-            .push(format!("port {port} ({purpose}) is taken: stop the program that `ss -lptun sport = {port}` names"));
+    for (port, purpose) in PORTS.into_iter().filter(|(port, _)| machine.taken_ports.contains(port)) {
+        problems.push(Problem::PortTaken { port, purpose });
     }
-    let (seconds, way) =
-        (machine.clock_ahead.unsigned_abs(), if machine.clock_ahead > 0 { "ahead of" } else { "behind" });
-    if seconds > CLOCK_SECONDS_MAX {
-        problems.push(format!(
-            "its clock is {seconds} s {way} this machine's: run `timedatectl set-ntp true` on the wrong one"
-        ));
+    if machine.clock_ahead.unsigned_abs() > CLOCK_SECONDS_MAX {
+        problems.push(Problem::Clock { seconds_ahead: machine.clock_ahead });
     }
-    if let Some(free) = machine.free_mib.filter(|free| *free < FREE_MIB_MIN) {
-        problems.push(format!("/var/lib has {free} MiB free, and a node needs {FREE_MIB_MIN}"));
+    if let Some(free_mib) = machine.free_mib.filter(|free| *free < FREE_MIB_MIN) {
+        problems.push(Problem::DiskSpace { free_mib, needed_mib: FREE_MIB_MIN });
     }
     if machine.has_instances || machine.agent == AgentState::Unmanaged {
-        problems.push(
-            "Regrow is in use there: to start afresh, run `regrow down` and move /var/lib/regrow away".to_owned(),
-        );
+        problems.push(Problem::InUse);
     }
     problems
 }
@@ -194,10 +202,10 @@ mod tests {
     const BARE: &str = "system Linux\narchitecture x86_64\nhost-name Web1.example\ntime 101\naddress 10.0.0.2\n";
 
     /// The lines of `report` replace those of a bare machine.
-    fn plan(report: &str, change: impl Fn(&mut Planner)) -> Result<Plan, String> {
+    fn plan(report: &str, change: impl Fn(&mut Planner)) -> Result<Plan, Problems> {
         let build = Build { format: Format::Program, sha256: "abc".into(), architecture: Some("x86_64".into()) };
         let nodes = [("db".parse().expect("a name"), IpAddr::from([10, 0, 0, 1]))].into();
-        let mut planner = Planner { network: None, nodes, host_names: Vec::new(), planned: Vec::new() };
+        let mut planner = Planner { nodes, ..Planner::default() };
         change(&mut planner);
         let machine = Machine::parse(&format!("{report}\n{BARE}"), 100, 102);
         planner.plan(&Machine { node: machine.certificate.trim().parse().ok(), ..machine }, &build, None)
@@ -218,10 +226,22 @@ mod tests {
             ("packaged yes", "from a .deb"),
             ("address 10.0.0.1", "node remove db"),
         ] {
-            assert!(plan(report, |_| ()).expect_err(report).contains(why), "{report}");
+            assert!(plan(report, |_| ()).expect_err(report).to_string().contains(why), "{report}");
         }
         let twice = plan("", |it| it.planned.extend(plan("", |_| ())));
-        assert!(twice.expect_err("given twice").contains("same name or address"));
+        assert!(twice.expect_err("given twice").to_string().contains("same name or address"));
+    }
+
+    #[test]
+    fn only_a_node_that_lacks_its_address_moves() {
+        let moved = |report: &str| plan(report, |planner| planner.accepts_moves = true);
+        let entry_and_address = |report: &str| moved(report).map(|plan| (plan.entry, plan.address.to_string()));
+        let running = "certificate db\ncan-join yes\nagent current";
+        assert_eq!(entry_and_address(running), Ok((Entry::Moved, "10.0.0.2".to_owned())));
+        let unmoved = format!("{running}\naddress 10.0.0.1");
+        assert_eq!(entry_and_address(&unmoved), Ok((Entry::Member, "10.0.0.1".to_owned())));
+        let taken = Problem::TakenBy("db".parse().expect("a name"));
+        assert_eq!(moved("certificate web\naddress 10.0.0.1"), Err(taken.into()));
     }
 
     #[test]
@@ -234,7 +254,7 @@ mod tests {
 
     #[test]
     fn names_and_addresses() {
-        let shown = |plan: Result<Plan, String>| plan.map(|it| format!("{} {}", it.node, it.address)).expect("fits");
+        let shown = |plan: Result<Plan, Problems>| plan.map(|it| format!("{} {}", it.node, it.address)).expect("fits");
         assert_eq!(shown(plan("address 127.0.0.1", |_| ())), "web1 10.0.0.2");
         assert_eq!(shown(plan("host-name db", |_| ())), "node-10-0-0-2 10.0.0.2");
         assert_eq!(shown(plan("", |it| it.host_names = vec!["web1".into(); 2])), "node-10-0-0-2 10.0.0.2");

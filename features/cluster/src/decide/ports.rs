@@ -45,6 +45,7 @@ pub(crate) struct Peer {
     pub(crate) node: Name,
     pub(crate) address: IpAddr,
     pub(crate) is_control: bool,
+    /// The cluster has not used this address yet.
     pub(crate) is_new: bool,
 }
 

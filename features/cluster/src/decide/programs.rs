@@ -21,9 +21,9 @@ pub(crate) enum SystemVersion {
     Unknown,
 }
 
-/// The two places that one machine can get one program from.
+/// The versions of one program that one machine can get.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Offers {
+pub(crate) struct AvailableVersions {
     pub(crate) system: SystemVersion,
     pub(crate) release: Option<ProgramVersion>,
 }
@@ -73,11 +73,12 @@ impl Program {
 
 impl Requirement {
     /// The requirement for the first members of a store. `existing`: the etcd of a node that the cluster has already.
-    pub(crate) fn of_founders(founders: &[Offers], existing: Option<ProgramVersion>) -> Requirement {
-        let on_its_own = |offers: &Offers| match choose(Program::Etcd, *offers, Program::Etcd.oldest()).ok()? {
-            Source::System => offers.system.known(),
-            Source::Release => offers.release,
-        };
+    pub(crate) fn of_founders(founders: &[AvailableVersions], existing: Option<ProgramVersion>) -> Requirement {
+        let on_its_own =
+            |offers: &AvailableVersions| match choose(Program::Etcd, *offers, Program::Etcd.oldest()).ok()? {
+                Source::System => offers.system.known(),
+                Source::Release => offers.release,
+            };
         let newest = founders.iter().filter_map(on_its_own).chain(existing).max();
         newest.filter(|newest| *newest >= OLDEST_ETCD).map_or(Program::Etcd.oldest(), Requirement::Founds)
     }
@@ -108,7 +109,11 @@ impl SystemVersion {
     }
 }
 
-pub(crate) fn choose(program: Program, offers: Offers, requirement: Requirement) -> Result<Source, Unsuitable> {
+pub(crate) fn choose(
+    program: Program,
+    offers: AvailableVersions,
+    requirement: Requirement,
+) -> Result<Source, Unsuitable> {
     let candidates = [(Source::System, offers.system.known()), (Source::Release, offers.release)];
     let first = |fits: fn(Requirement, ProgramVersion) -> bool| {
         candidates.iter().find(|(_, version)| version.is_some_and(|version| fits(requirement, version)))
@@ -144,13 +149,13 @@ mod tests {
         ProgramVersion::find(text).expect(text)
     }
 
-    fn offers(system: &str, release: &str) -> Offers {
+    fn offers(system: &str, release: &str) -> AvailableVersions {
         let system = match system {
             "absent" => SystemVersion::Absent,
             "unknown" => SystemVersion::Unknown,
             known => SystemVersion::Known(version(known)),
         };
-        Offers { system, release: ProgramVersion::find(release) }
+        AvailableVersions { system, release: ProgramVersion::find(release) }
     }
 
     #[test]

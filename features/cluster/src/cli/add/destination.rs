@@ -127,6 +127,16 @@ impl Destination {
         }
     }
 
+    /// The running node with this name.
+    pub(super) fn node(&self, name: &Name) -> Option<&NodeStatus> {
+        self.nodes.iter().find(|node| node.name == *name)
+    }
+
+    /// The running node whose keys a machine has.
+    pub(super) fn node_of(&self, machine: &Machine) -> Option<&NodeStatus> {
+        self.node(machine.node.as_ref()?).filter(|_| self.is_cluster_of(machine))
+    }
+
     /// The logins and addresses that the context has saved.
     pub(super) fn routes(&self) -> Routes {
         self.context.as_ref().map(|context| context.routes.clone()).unwrap_or_default()

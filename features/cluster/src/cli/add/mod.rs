@@ -2,7 +2,9 @@
 //! safe against the loss of one (`redundancy`). `restore` takes the same steps, with a backup as the first store.
 
 mod destination;
+mod moves;
 mod network;
+mod plan_text;
 mod preflight;
 mod programs;
 pub(super) mod recovery_key;
@@ -21,7 +23,7 @@ use crate::decide::programs::Program;
 use crate::decide::release::ReleaseFile;
 use clap::Args;
 use destination::Destination;
-use ipnet::IpNet;
+use plan_text::{show, warn, warn_of_missing_modules};
 use preflight::{NetworkFlags, Preflight};
 use redundancy::RedundancyReport;
 use regrow_client::exit::{Code, Failure, print, say};
@@ -30,7 +32,7 @@ use regrow_client::target::Target;
 use regrow_model::Name;
 use regrow_model::app::Edition;
 use regrow_model::spec::NodeNetwork;
-use regrow_text::{columns, counted};
+use regrow_text::counted;
 use setup::FirstStore;
 use std::collections::BTreeMap;
 
@@ -49,6 +51,7 @@ const UNFINISHED: &str = "not all is done: remove the cause, and run the same co
 /// Examples:
 ///   regrow node add root@10.0.0.1 root@10.0.0.2 root@10.0.0.3
 ///   regrow node add db1=admin@10.0.0.4 --tag disk=ssd -J bastion
+///   regrow node add root@10.0.0.13 --moved
 ///   regrow node add --cluster staging root@10.1.0.1 --package regrow_0.3.0_arm64.deb
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
@@ -73,6 +76,9 @@ pub struct Add {
     /// Do not turn on WireGuard in a new cluster of edition 2. The ports of its apps then need a firewall of your own
     #[arg(long)]
     no_private_network: bool,
+    /// These machines are nodes whose addresses have changed. They keep their names and their data
+    #[arg(long)]
+    moved: bool,
     /// New machines must not join a cluster that none of them is in.
     #[arg(skip)]
     is_founding: bool,
@@ -110,6 +116,12 @@ struct Candidate {
     needs_docker: bool,
 }
 
+impl NodeRequest {
+    fn new(host: SshHost, name: Option<Name>) -> NodeRequest {
+        NodeRequest { host, name, role: None, tags: Vec::new(), needs_docker: false }
+    }
+}
+
 impl Candidate {
     /// The programs that its package manager installs.
     fn system_packages(&self) -> Vec<&'static str> {
@@ -139,11 +151,19 @@ impl Add {
         if destination.is_new() && self.role == Some(Role::Worker) {
             return Err(Failure::usage("a worker needs a cluster: first add a machine without `--role worker`"));
         }
+        if self.moved {
+            let dependents = moves::dependent_nodes(&destination, &reached)?;
+            machines.extend(dependents.iter().map(|login| NodeRequest::new(login.host.clone(), None)));
+            remotes.extend(self.flags.open_quietly(&dependents).await);
+            moves::replace_public_addresses(&mut remotes);
+            remotes = moves::refuse_copies(remotes, &destination).await;
+        }
         let network = self.cluster_network(&destination);
         let reached = remotes.iter_mut().flatten().collect();
         let preflight = Preflight::begin(&self.network, &self.flags, &destination, network, reached).await?;
+        let planner = Planner { network: self.network.network, accepts_moves: self.moved, ..Planner::default() };
         let (mut candidates, mut failures) =
-            plan(machines.into_iter().zip(remotes).collect(), self.network.network, &destination, &packages).await;
+            plan(machines.into_iter().zip(remotes).collect(), planner, &destination, &packages).await;
         failures.extend(programs::plan(&mut candidates, &destination, &packages.release, network.is_strict()).await?);
         let are_all_new =
             !candidates.is_empty() && candidates.iter().all(|candidate| candidate.plan.entry == Entry::New);
@@ -163,6 +183,7 @@ impl Add {
                     "without the private network, instances listen on a public address. Use a firewall, or --network.";
                 warn(&candidates, |candidate| is_public(candidate.plan.address), text);
             }
+            warn_of_missing_modules(&candidates, network);
             failures
                 .iter()
                 .for_each(|failure| say(format!("Left out: {}", failure.message.lines().next().unwrap_or_default())));
@@ -181,7 +202,8 @@ impl Add {
         let (nodes, failed) = setup::all(&candidates, &destination, &packages, network, FirstStore::Empty).await;
         failures.extend(failed);
         if !nodes.is_empty() {
-            failures.extend(checked.remember_admitted().err());
+            checked.shut_out_former_addresses(&nodes).await;
+            failures.extend(checked.remember_admitted(&nodes).err());
             failures.extend(self.choose_defaults(&nodes, &destination).await.err());
             let secured = redundancy::ensure(&nodes, &destination).await;
             failures.extend(destination.save(&nodes, target).await.err());
@@ -245,7 +267,7 @@ fn with_others(mut failure: Failure, others: &[Failure]) -> Failure {
 
 /// Refuses a role that a running node does not have, and tags that would not reach a worker.
 fn check_unchanged(request: &NodeRequest, name: &Name, destination: &Destination) -> Result<(), Failure> {
-    let Some(node) = destination.nodes.iter().find(|node| node.name == *name) else { return Ok(()) };
+    let Some(node) = destination.node(name) else { return Ok(()) };
     let is_new = |tag: &&String| !node.tags.iter().any(|(name, value)| **tag == format!("{name}={value}"));
     let why = match request.tags.iter().find(is_new) {
         _ if request.role.is_some_and(|role| node.worker != (role == Role::Worker)) => {
@@ -259,15 +281,14 @@ fn check_unchanged(request: &NodeRequest, name: &Name, destination: &Destination
 
 async fn plan(
     machines: Vec<(NodeRequest, Result<RemoteMachine, Failure>)>,
-    network: Option<IpNet>,
+    mut planner: Planner,
     destination: &Destination,
     packages: &Packages,
 ) -> (Vec<Candidate>, Vec<Failure>) {
-    let nodes =
+    planner.nodes =
         destination.nodes.iter().filter_map(|node| Some((node.name.clone(), node.address.parse().ok()?))).collect();
     let reached = machines.iter().flat_map(|(_, remote)| remote);
-    let host_names = reached.map(|remote| remote.machine.host_name.clone()).collect();
-    let mut planner = Planner { network, nodes, host_names, planned: Vec::new() };
+    planner.host_names = reached.map(|remote| remote.machine.host_name.clone()).collect();
     let mut candidates = Vec::new();
     let mut failures = Vec::new();
     let mut control_nodes = destination.nodes.iter().filter(|node| !node.worker).count();
@@ -275,13 +296,19 @@ async fn plan(
         let candidate = async {
             let remote = remote?;
             let package = packages.choose(&remote.machine).await?;
-            let accepted = destination.accepts(&remote.machine);
-            let plan = accepted.and_then(|()| planner.plan(&remote.machine, &package.build, request.name.as_ref()));
-            let plan = plan.map_err(|why| Failure::new(Code::Refused, why))?;
+            destination.accepts(&remote.machine).map_err(|why| Failure::new(Code::Refused, why))?;
+            let plan = planner.plan(&remote.machine, &package.build, request.name.as_ref());
+            let plan = plan.map_err(|problems| Failure::new(Code::Refused, problems))?;
             check_unchanged(&request, &plan.node, destination)?;
             let lacks_control = control_nodes < destination.control_nodes_wanted;
-            let role = request.role.unwrap_or(if lacks_control { Role::Control } else { Role::Worker });
-            control_nodes += usize::from(role == Role::Control && plan.entry != Entry::Member);
+            let role = match plan.entry {
+                Entry::Moved if remote.machine.is_worker => Role::Worker,
+                Entry::Moved => Role::Control,
+                _ => request.role.unwrap_or(if lacks_control { Role::Control } else { Role::Worker }),
+            };
+            let is_counted =
+                plan.entry == Entry::Member || plan.entry == Entry::Moved && destination.node(&plan.node).is_some();
+            control_nodes += usize::from(role == Role::Control && !is_counted);
             let NodeRequest { ref tags, needs_docker, .. } = request;
             Ok(Candidate { remote, plan, package, brings: BTreeMap::new(), role, tags: tags.clone(), needs_docker })
         };
@@ -293,64 +320,9 @@ async fn plan(
     (candidates, failures)
 }
 
-/// `founding`: the plan of the first machine in a new cluster.
-fn show(candidates: &[Candidate], destination: &Destination, founding: &str) -> Result<(), Failure> {
-    destination.announce();
-    let mut rows = vec![["MACHINE", "NODE", "ADDRESS", "INSTALLS", "PLAN"].map(str::to_owned).to_vec()];
-    for (place, candidate @ Candidate { remote, plan, role, brings, .. }) in candidates.iter().enumerate() {
-        let mut installs = Vec::from_iter(plan.installs.then(|| "regrow".to_owned()));
-        installs.extend(brings.keys().map(|program| format!("{} (of the release)", program.as_str())));
-        installs.extend(candidate.system_packages().into_iter().map(str::to_owned));
-        let entry = match plan.entry {
-            Entry::New if place == 0 && destination.is_new() => founding,
-            Entry::New if *role == Role::Worker => "joins as a worker",
-            Entry::New => "joins",
-            Entry::Returning => "returns",
-            Entry::Member => "is a node already",
-        };
-        let installs = if installs.is_empty() { "-".to_owned() } else { installs.join(", ") };
-        let nat = if plan.is_behind_nat { " (NAT)" } else { "" };
-        rows.push(vec![
-            remote.login.host.to_string(),
-            plan.node.to_string(),
-            format!("{}{nat}", plan.address),
-            installs,
-            entry.to_owned(),
-        ]);
-    }
-    print(&columns(&rows))?;
-    let added = candidates.iter().filter(|it| !destination.nodes.iter().any(|node| node.name == it.plan.node));
-    let is_hosted = destination.is_new() || destination.nodes.iter().any(|node| node.hosts_store);
-    let control_nodes = destination.nodes.iter().filter(|node| !node.worker).count();
-    if control_nodes + added.filter(|it| it.role == Role::Control).count() < redundancy::MEMBERS {
-        print("With fewer than three control nodes, the store depends on a single machine.\n")?;
-    } else if is_hosted {
-        print("Then the store is replicated on three nodes.\n")?;
-    }
-    warn(
-        candidates,
-        |it| it.plan.entry == Entry::Returning && it.role == Role::Worker,
-        "if it was removed, it returns as a worker. A former control node still has the master key and all apps: erase it first.",
-    );
-    warn(
-        candidates,
-        |it| !it.remote.machine.programs.contains("systemd"),
-        "without systemd, nothing starts the agent after a reboot.",
-    );
-    Ok(())
-}
-
-fn warn(candidates: &[Candidate], applies: fn(&Candidate) -> bool, text: &str) {
-    let concerned = candidates.iter().filter(|candidate| applies(candidate));
-    let nodes: Vec<&str> = concerned.map(|candidate| candidate.plan.node.as_str()).collect();
-    if !nodes.is_empty() {
-        say(format!("Warning for {}: {text}", nodes.join(", ")));
-    }
-}
-
 /// Not by clap, whose message would repeat a password in front of the host.
 fn parse_machines(texts: &[String]) -> Result<Vec<NodeRequest>, Failure> {
-    let request = |(name, host)| NodeRequest { host, name, role: None, tags: Vec::new(), needs_docker: false };
+    let request = |(name, host)| NodeRequest::new(host, name);
     texts.iter().map(|text| parse_machine(text).map(request).map_err(Failure::usage)).collect()
 }
 

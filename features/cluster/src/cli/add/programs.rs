@@ -6,7 +6,7 @@ use crate::cli::machines::named;
 use crate::client::package::Packages;
 use crate::client::release::Release;
 use crate::decide::plan::Entry;
-use crate::decide::programs::{self, Offers, Program, Requirement, Source, SystemVersion};
+use crate::decide::programs::{self, AvailableVersions, Program, Requirement, Source, SystemVersion};
 use crate::decide::release::ReleaseIndex;
 use crate::wire::ETCD_VERSION;
 use futures_util::future::try_join_all;
@@ -35,7 +35,7 @@ pub(super) async fn plan(
 ) -> Result<Vec<Failure>, Failure> {
     let ask = async |candidate: &Candidate| match candidate.plan.entry {
         Entry::New | Entry::Returning => candidate.remote.system_versions().await,
-        Entry::Member => Ok(SystemVersions::new()),
+        Entry::Moved | Entry::Member => Ok(SystemVersions::new()),
     };
     let systems = try_join_all(candidates.iter().map(ask)).await?;
     let store = Store { version: etcd_of(destination).await, is_replicated: destination.is_replicated };
@@ -124,11 +124,15 @@ fn requirement_for(program: Program, etcd: Requirement) -> Requirement {
 }
 
 /// For the programs that a candidate needs. A worker runs no etcd.
-fn offers(candidate: &Candidate, versions: &SystemVersions, index: Option<&ReleaseIndex>) -> Vec<(Program, Offers)> {
+fn offers(
+    candidate: &Candidate,
+    versions: &SystemVersions,
+    index: Option<&ReleaseIndex>,
+) -> Vec<(Program, AvailableVersions)> {
     let needed = versions.iter().filter(|(program, _)| **program != Program::Etcd || candidate.role == Role::Control);
     let offer = |(program, system): (&Program, &SystemVersion)| {
         let of_release = index.and_then(|index| index.program_for(*program, &candidate.remote.machine));
-        (*program, Offers { system: *system, release: of_release.map(|(_, version)| version) })
+        (*program, AvailableVersions { system: *system, release: of_release.map(|(_, version)| version) })
     };
     needed.map(offer).collect()
 }

@@ -81,12 +81,21 @@ pub(super) async fn all<'a>(
         }
         result
     };
+    // The others join at the new address of the store.
+    let moves_store = |candidate: &&Candidate| {
+        let hosts_store = destination.node(&candidate.plan.node).is_some_and(|node| node.hosts_store);
+        hosts_store && candidate.plan.entry == Entry::Moved
+    };
+    let (first, others): (Vec<&Candidate>, Vec<&Candidate>) = candidates.iter().partition(moves_store);
     let mut nodes = Vec::new();
     let mut failures = Vec::new();
-    for (candidate, result) in candidates.iter().zip(join_all(candidates.iter().map(&one)).await) {
-        match result {
-            Ok(()) => nodes.push(candidate),
-            Err(failure) => failures.push(named(&candidate.remote.login.host, failure)),
+    for batch in [first, others] {
+        let results = join_all(batch.iter().copied().map(&one)).await;
+        for (candidate, result) in batch.into_iter().zip(results) {
+            match result {
+                Ok(()) => nodes.push(candidate),
+                Err(failure) => failures.push(named(&candidate.remote.login.host, failure)),
+            }
         }
     }
     (nodes, failures)
@@ -194,7 +203,8 @@ impl Setup<'_> {
 fn flags(Candidate { plan, tags, .. }: &Candidate) -> String {
     let tags: String = tags.iter().map(|tag| format!(" --tag={}", quoted(tag))).collect();
     let nat = if plan.is_behind_nat { " --behind-nat" } else { "" };
-    format!("--node {} --address {}{nat}{tags}", plan.node, plan.address)
+    let moved = if plan.entry == Entry::Moved { " --moved" } else { "" };
+    format!("--node {} --address {}{nat}{moved}{tags}", plan.node, plan.address)
 }
 
 /// A node that reaches the store, but that the others do not reach, would be taken for a failed one.

@@ -25,6 +25,13 @@ for name in etcd haproxy; do
     sed "s/^/brought $name /" $brought/$name/archive.sha256
 done
 has_systemd && echo "has systemd"
+# A container has no lists of its kernel's modules.
+modules=/lib/modules/$(uname -r)
+if [ -s "$modules/modules.dep" ]; then
+    for name in xt_conntrack $(has wireguard-go || echo wireguard); do
+        grep -qs "/$name\.ko" "$modules/modules.dep" "$modules/modules.builtin" || echo "lacks-module $name"
+    done
+fi
 
 if [ -x "$program" ]; then
     echo "version $("$program" --version)"

@@ -2,7 +2,7 @@
 //!
 //! **Flow.** [`Preflight::begin`] logs in to the cluster's other nodes, and chooses the addresses of machines behind NAT. When the
 //! machines have their plans, [`Preflight::check`] tests the ports, and finds the firewalls to open. After the user's consent,
-//! [`Checked::open_firewalls`] opens those, and tests the ports that they had hidden.
+//! [`CheckedNetwork::open_firewalls`] opens those, and tests the ports that they had hidden.
 //!
 //! **Caveats.** A firewall that rejects as a closed port does, with a reset or "port unreachable", passes the test of TCP.
 
@@ -14,10 +14,11 @@ use super::destination::Destination;
 use super::{Candidate, Role};
 use crate::cli::machines::MachineFlags;
 use crate::client::remote::RemoteMachine;
+use crate::decide::machine::Machine;
 use crate::decide::plan::Entry;
 use crate::decide::ports::{ClusterNetwork, Peer};
 use clap::Args;
-use firewalls::Opening;
+use firewalls::FirewallChange;
 use ipnet::IpNet;
 use regrow_client::exit::{Code, Failure, say};
 use regrow_control::status::NodeStatus;
@@ -57,10 +58,10 @@ pub(super) struct Preflight<'a> {
 }
 
 /// The result of a check that has passed.
-pub(super) struct Checked<'a> {
+pub(super) struct CheckedNetwork<'a> {
     preflight: &'a Preflight<'a>,
     hosts: Vec<Host<'a>>,
-    openings: Vec<Opening<'a>>,
+    changes: Vec<FirewallChange<'a>>,
 }
 
 /// A machine of the cluster as it will be.
@@ -68,8 +69,8 @@ struct Host<'a> {
     peer: Peer,
     /// `None`: it is a node without a login.
     remote: Option<&'a RemoteMachine>,
-    /// The command names it.
-    is_named: bool,
+    /// `None`: the command does not name it.
+    entry: Option<Entry>,
 }
 
 impl<'a> Preflight<'a> {
@@ -81,9 +82,12 @@ impl<'a> Preflight<'a> {
         network: ClusterNetwork,
         mut machines: Vec<&mut RemoteMachine>,
     ) -> Result<Preflight<'a>, Failure> {
-        let is_running = |name: &Name| destination.nodes.iter().any(|node| node.name == *name);
-        let adds_nodes = machines.iter().any(|remote| !remote.machine.node.as_ref().is_some_and(is_running));
-        let is_careful = network.is_strict() && adds_nodes;
+        let is_in_place = |machine: &Machine| {
+            let address = destination.node_of(machine).and_then(|node| node.address.parse().ok());
+            address.is_some_and(|address| machine.addresses.contains(&address))
+        };
+        let adds_addresses = machines.iter().any(|remote| !is_in_place(&remote.machine));
+        let is_careful = network.is_strict() && adds_addresses;
         let opens_firewalls = match flags.firewall {
             Some(policy) => policy == FirewallPolicy::Open,
             None => is_careful && ssh.has_consent(),
@@ -99,18 +103,18 @@ impl<'a> Preflight<'a> {
     }
 
     /// Prints the firewalls that will be opened, and the warnings. Errors: all closed ports. Nothing was changed.
-    pub(super) async fn check(&'a self, candidates: &'a [Candidate]) -> Result<Checked<'a>, Failure> {
+    pub(super) async fn check(&'a self, candidates: &'a [Candidate]) -> Result<CheckedNetwork<'a>, Failure> {
         let hosts = self.hosts(candidates);
-        let openings = if self.opens_firewalls { self.find_openings(&hosts).await? } else { Vec::new() };
-        let checked = Checked { preflight: self, hosts, openings };
-        checked.show_openings()?;
+        let changes = if self.opens_firewalls { self.find_changes(&hosts).await? } else { Vec::new() };
+        let checked = CheckedNetwork { preflight: self, hosts, changes };
+        checked.show_changes()?;
         checked.test(|host| !checked.opens(host), "nothing was changed").await?;
         Ok(checked)
     }
 
     async fn log_in_to_other_nodes(&mut self, ssh: &MachineFlags, named: &[&mut RemoteMachine]) {
         let mut logins = self.destination.routes().logins;
-        logins.retain(|name, _| self.destination.nodes.iter().any(|node| node.name == *name));
+        logins.retain(|name, _| self.destination.node(name).is_some());
         logins.retain(|name, _| !named.iter().any(|remote| remote.machine.node.as_ref() == Some(name)));
         let opened = ssh.open_quietly(&Vec::from_iter(logins.values().cloned())).await;
         for (name, result) in logins.into_keys().zip(opened) {
@@ -123,27 +127,26 @@ impl<'a> Preflight<'a> {
     }
 
     fn hosts(&'a self, candidates: &'a [Candidate]) -> Vec<Host<'a>> {
-        let running = |name: &Name| self.destination.nodes.iter().find(|node| node.name == *name);
         let named = candidates.iter().map(|Candidate { remote, plan, role, .. }| {
-            let is_control = running(&plan.node).map_or(*role == Role::Control, |node| !node.worker);
-            let is_new = plan.entry == Entry::New;
+            let is_control = self.destination.node(&plan.node).map_or(*role == Role::Control, |node| !node.worker);
+            let is_new = matches!(plan.entry, Entry::New | Entry::Moved);
             let peer = Peer { node: plan.node.clone(), address: plan.address, is_control, is_new };
-            Host { peer, remote: Some(remote), is_named: true }
+            Host { peer, remote: Some(remote), entry: Some(plan.entry) }
         });
         let other = |node: &NodeStatus| {
             let address = node.address.parse().ok()?;
             let peer = Peer { node: node.name.clone(), address, is_control: !node.worker, is_new: false };
-            Some(Host { peer, remote: self.other_nodes.get(&node.name), is_named: false })
+            Some(Host { peer, remote: self.other_nodes.get(&node.name), entry: None })
         };
         let is_other = |node: &&NodeStatus| !candidates.iter().any(|candidate| candidate.plan.node == node.name);
         named.chain(self.destination.nodes.iter().filter(is_other).filter_map(other)).collect()
     }
 }
 
-impl Checked<'_> {
+impl CheckedNetwork<'_> {
     /// Errors: a firewall refuses its rules, or ports behind it are closed all the same.
     pub(super) async fn open_firewalls(&self) -> Result<(), Failure> {
-        if self.openings.is_empty() {
+        if self.changes.is_empty() {
             return Ok(());
         }
         self.add_rules().await?;
@@ -151,17 +154,21 @@ impl Checked<'_> {
     }
 
     /// Saves the addresses that the firewalls admit. A new cluster has a context only when it has a node.
-    pub(super) fn remember_admitted(&self) -> Result<(), Failure> {
+    /// `added`: the machines that have become nodes. One that has failed to move keeps its former address.
+    pub(super) fn remember_admitted(&self, added: &[&Candidate]) -> Result<(), Failure> {
         let has_firewall = |host: &Host<'_>| host.remote.is_some_and(|remote| remote.machine.firewall.is_some());
         if !self.preflight.opens_firewalls || !self.hosts.iter().any(has_firewall) {
             return Ok(());
         }
         let admitted = |host: &Host<'_>| -> (Name, IpAddr) { (host.peer.node.clone(), host.peer.address) };
-        self.preflight.destination.remember_admitted(self.hosts.iter().map(admitted))
+        let is_settled = |host: &&Host<'_>| {
+            host.entry != Some(Entry::Moved) || added.iter().any(|node| node.plan.node == host.peer.node)
+        };
+        self.preflight.destination.remember_admitted(self.hosts.iter().filter(is_settled).map(admitted))
     }
 
     fn opens(&self, host: &Host<'_>) -> bool {
-        self.openings.iter().any(|opening| opening.node == host.peer.node)
+        self.changes.iter().any(|change| change.node == host.peer.node)
     }
 
     /// Tests the ports of some hosts. `state`: for the error, what has changed so far.

@@ -1,6 +1,6 @@
 //! Tests the ports between the nodes, and those for visitors.
 
-use super::{Checked, Host};
+use super::{CheckedNetwork, Host};
 use crate::cli::machines::named;
 use crate::client::probe::{self, UdpTarget};
 use crate::client::remote::RemoteMachine;
@@ -28,7 +28,7 @@ impl Way<'_> {
     }
 }
 
-impl Checked<'_> {
+impl CheckedNetwork<'_> {
     /// A line for each problem.
     pub(super) async fn closed_between_nodes(
         &self,

@@ -111,8 +111,9 @@ impl Restore {
         let network = ClusterNetwork { edition: cluster.edition, private_port: cluster.private_port };
         let machines = remotes.iter_mut().collect();
         let preflight = Preflight::begin(&self.network, &self.flags, &destination, network, machines).await?;
+        let planner = Planner { network: self.network.network, ..Planner::default() };
         let (mut candidates, mut failures) =
-            plan(as_successors(requests, remotes, cluster), self.network.network, &destination, &packages).await;
+            plan(as_successors(requests, remotes, cluster), planner, &destination, &packages).await;
         failures.extend(programs::plan(&mut candidates, &destination, &packages.release, network.is_strict()).await?);
         combined("not all machines can become nodes, so nothing was restored", &failures)?;
         print(&report::backups(&lost.search, &source.location, now()))?;
@@ -139,7 +140,7 @@ impl Restore {
             setup::all(&candidates, &destination, &packages, network, FirstStore::Restored(&request)).await;
         if !nodes.is_empty() {
             failures.extend(destination.certify(&nodes).await.err());
-            failures.extend(checked.remember_admitted().err());
+            failures.extend(checked.remember_admitted(&nodes).err());
         }
         if !nodes.is_empty() && !is_drill {
             failures.extend(destination.make_current(target).err());
@@ -226,12 +227,7 @@ impl Restore {
 
         let first = &remotes[0];
         let at_first = |failure| named(&first.login.host, failure);
-        let mut planner = Planner {
-            network: self.network.network,
-            nodes: Default::default(),
-            host_names: Vec::new(),
-            planned: Vec::new(),
-        };
+        let mut planner = Planner { network: self.network.network, ..Planner::default() };
         let package = packages.choose(&first.machine).await.map_err(at_first)?;
         let plan = planner
             .plan(&first.machine, &package.build, None)
