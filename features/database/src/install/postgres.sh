@@ -21,7 +21,9 @@ from_mirror() { # FILE
 }
 
 from_index() { # REQUIREMENT
-    pip download --quiet --no-cache-dir --no-deps --no-build-isolation "$1"
+    # Its warnings about each retry would push the error out of the report.
+    pip download -qq --no-cache-dir --no-deps --no-build-isolation "$1" ||
+        { echo "cannot download $1; a mirror can have it in its folder sources/" >&2 && false; }
 }
 
 from_mirror patroni-4.1.6-py3-none-any.whl || from_index patroni==4.1.6
