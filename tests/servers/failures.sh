@@ -51,7 +51,11 @@ mv web/debian-12/haproxy_*.deb .
 fails_with 3 'Left out: .*0.4: port 2379 .* is taken'
 has 'n2: failed: cannot install the package haproxy: E: Failed to fetch .* 404.*n3: ready' cat failure.log
 inside 4 systemctl stop squatter
+# Another package is half configured, so each run of apt fails.
+inside 4 'mkdir -p broken/DEBIAN && cd broken/DEBIAN && printf "#!/bin/sh\nexit 1\n" | install /dev/stdin postinst &&
+    printf "Package: broken\nVersion: 1\nArchitecture: all\n" >control && cd && dpkg-deb -b broken && ! dpkg -i broken.deb'
 fails_with 1 'n2: failed: cannot install the package haproxy'
+has 'n4: ready' cat failure.log
 mv haproxy_*.deb web/debian-12
 has 'has 3 nodes, and survives' "${create[@]}"
 
@@ -69,6 +73,11 @@ lacks 'lacks the module' "${add[@]}"
 echo 'kernel/net/netfilter/nf_tables.ko.xz:' >"$modules/modules.dep"
 rm m5/usr/bin/wireguard-go
 has 'n5: its kernel lacks the module xt_conntrack.*lacks the module wireguard' "${add[@]}"
+
+echo '--- strict rules of ufw'
+lacks 'ufw (denies|limits)' "${add[@]}"
+inside 5 'ufw limit 22/tcp && ufw default deny outgoing'
+has 'n5: ufw denies outgoing.*n5: ufw limits logins' "${add[@]}"
 
 echo '--- an update of the programs'
 member() { inside "$1" pgrep -x etcd; }

@@ -56,7 +56,15 @@ lacks '10\.77\.0\.2\b' inside 5 ufw status
 has 'n2 .*is a node already' move 2
 
 regrow node add root@10.77.0.{3,4} --yes
-idle_app '{db: postgres}'
+mkdir shop
+cd shop
+echo hello >index.html
+cat >regrow.yaml <<'END'
+app: shop
+databases: {db: postgres}
+groups:
+  web: {command: [python3, -m, http.server, "${PORT}"], size: 2, domain: shop.test}
+END
 regrow deploy --yes
 patiently is_whole
 sql 'create table moves (node text)'
@@ -68,11 +76,14 @@ for host in $(printf '%s\n' "$primary" 3 4 5 | awk '!seen[$0]++'); do
     sql "insert into moves values ('n$host')"
     count=$(rows)
     change_address "$host"
-    has "n$host .*gets this address.*The cluster has 3 control nodes and 1 worker" move "$host"
+    move "$host" &>"$TOP/move.log" || { cat "$TOP/move.log" && false; }
+    has "n$host .*gets this address.*The cluster has 3 control nodes and 1 worker" cat "$TOP/move.log"
+    lacks 'Warning|master.key' cat "$TOP/move.log"
     soon is_ready "$host"
     soon has 'one member may fail' inside 4 regrow store status
     soon is 4 connected
     within 5 is_whole
     soon is "$count" rows
+    soon is hello curl -ksS --connect-to "::${addresses[host]}:" https://shop.test/
     for other in 2 3 4 5; do lacks "${former//./\\.}\b" inside $other 'ufw status && ip address'; done
 done

@@ -207,6 +207,10 @@ fn explained(messages: &str) -> LoginError {
         None if messages.contains("exchange_identification") => {
             LoginError::Ssh(format!("{messages}\n  if there is a jump host, log in to it once with ssh: flags do not apply to it"))
         }
+        None if messages.ends_with("Connection refused") => LoginError::Ssh(format!(
+            "{}; if a firewall limits logins, as `ufw limit` does, wait 30 s",
+            messages.trim_start_matches("ssh: ")
+        )),
         None => LoginError::Ssh(messages.trim_start_matches("ssh: ").to_owned()),
     }
 }

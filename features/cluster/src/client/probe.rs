@@ -13,8 +13,9 @@ use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
-/// From each sender to each receiver. Half of those of one sender may get lost.
-const DATAGRAMS: u64 = 20;
+/// From each sender to each receiver. Half of those of one sender may get lost. They must outnumber stray ones, such as
+/// the queries of sudo to a missing resolver.
+const DATAGRAMS: u64 = 60;
 /// For the last datagram to cross an ocean.
 const TRAVEL_MAX: Duration = Duration::from_millis(300);
 /// Enough for two further attempts of the kernel.

@@ -25,6 +25,10 @@ pub(crate) struct Machine {
     pub(crate) ssh_port: Option<u16>,
     /// The firewall that is on, if Regrow can open it.
     pub(crate) firewall: Option<Firewall>,
+    /// Its ufw refuses the sixth login within 30 s.
+    pub(crate) limits_logins: bool,
+    /// Its ufw drops outgoing traffic that no rule allows.
+    pub(crate) denies_outgoing: bool,
     /// The UDP ports on which any program listens.
     pub(crate) udp_ports: BTreeSet<u16>,
     /// Ports on which another program than its agent listens.
@@ -113,6 +117,8 @@ impl Machine {
             is_node_behind_nat: nat_address.is_some(),
             ssh_port: one("ssh-port").parse().ok(),
             firewall: [Firewall::Ufw, Firewall::Firewalld].into_iter().find(|kind| kind.as_str() == one("firewall")),
+            limits_logins: all("ufw").any(|rule| rule == "limits-ssh"),
+            denies_outgoing: all("ufw").any(|rule| rule == "denies-outgoing"),
             udp_ports: ports("udp-port").collect(),
             taken_ports: ports("port").chain(ports("udp-port")).filter(|port| !own_ports.contains(port)).collect(),
             programs: all("has").map(str::to_owned).collect(),

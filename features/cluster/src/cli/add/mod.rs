@@ -175,18 +175,7 @@ impl Add {
             ));
         }
         if !candidates.is_empty() {
-            show(&candidates, &destination, "founds the cluster")?;
-            if self.turns_on_private_network(&destination) {
-                print("The nodes get a private network, which needs UDP port 7947 between them.\n")?;
-            } else {
-                let text =
-                    "without the private network, instances listen on a public address. Use a firewall, or --network.";
-                warn(&candidates, |candidate| is_public(candidate.plan.address), text);
-            }
-            warn_of_missing_modules(&candidates, network);
-            failures
-                .iter()
-                .for_each(|failure| say(format!("Left out: {}", failure.message.lines().next().unwrap_or_default())));
+            self.show_plan(&candidates, &failures, &destination)?;
         }
         let checked = preflight.check(&candidates).await.map_err(|failure| with_others(failure, &failures))?;
         if self.flags.dry_run || candidates.is_empty() {
@@ -204,22 +193,50 @@ impl Add {
         if !nodes.is_empty() {
             checked.shut_out_former_addresses(&nodes).await;
             failures.extend(checked.remember_admitted(&nodes).err());
-            failures.extend(self.choose_defaults(&nodes, &destination).await.err());
-            let secured = redundancy::ensure(&nodes, &destination).await;
-            failures.extend(destination.save(&nodes, target).await.err());
-            match secured {
-                Ok(RedundancyReport { summary, key_files }) => {
-                    say(summary);
-                    let has_key = self.is_founding && destination.context_folder().is_some();
-                    if has_key {
-                        failures.extend(recovery_key::hand_over(&nodes, &destination).await.err());
-                    }
-                    key_files.filter(|_| !has_key).inspect(|advice| say(advice));
-                }
-                Err(failure) => failures.push(failure),
-            }
+            failures.extend(self.complete(&nodes, &destination, target).await);
         }
         combined(UNFINISHED, &failures)
+    }
+
+    fn show_plan(
+        &self,
+        candidates: &[Candidate],
+        left_out: &[Failure],
+        destination: &Destination,
+    ) -> Result<(), Failure> {
+        show(candidates, destination, "founds the cluster")?;
+        if self.turns_on_private_network(destination) {
+            print("The nodes get a private network, which needs UDP port 7947 between them.\n")?;
+        } else {
+            let text =
+                "without the private network, instances listen on a public address. Use a firewall, or --network.";
+            warn(candidates, |candidate| is_public(candidate.plan.address), text);
+        }
+        warn_of_missing_modules(candidates, self.cluster_network(destination));
+        for failure in left_out {
+            say(format!("Left out: {}", failure.message.lines().next().unwrap_or_default()));
+        }
+        Ok(())
+    }
+
+    /// The steps after the machines have become nodes. It goes on after a failure, and returns all of them.
+    async fn complete(&self, nodes: &[&Candidate], destination: &Destination, target: &Target) -> Vec<Failure> {
+        let mut failures = Vec::new();
+        failures.extend(self.choose_defaults(nodes, destination).await.err());
+        let secured = redundancy::ensure(nodes, destination).await;
+        failures.extend(destination.save(nodes, target).await.err());
+        match secured {
+            Ok(RedundancyReport { summary, key_files }) => {
+                say(summary);
+                if self.is_founding && destination.context_folder().is_some() {
+                    failures.extend(recovery_key::hand_over(nodes, destination).await.err());
+                } else if let Some(advice) = key_files.filter(|_| !recovery_key::is_in_context(destination)) {
+                    say(advice);
+                }
+            }
+            Err(failure) => failures.push(failure),
+        }
+        failures
     }
 
     /// The edition that is asked for a new cluster.

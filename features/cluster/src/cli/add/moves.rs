@@ -15,6 +15,9 @@ type OpenedMachine = Result<RemoteMachine, Failure>;
 ///
 /// Errors: no agent answers, so no certificate can be issued.
 pub(super) fn dependent_nodes(destination: &Destination, named: &[&RemoteMachine]) -> Result<Vec<Ssh>, Failure> {
+    if destination.is_new() {
+        return Err(Failure::usage("--moved: none of these machines is a node"));
+    }
     if destination.client.is_none() {
         return Err(Failure::new(
             Code::Unreachable,

@@ -45,13 +45,34 @@ pub(super) fn show(candidates: &[Candidate], destination: &Destination, founding
     }
     warn(
         candidates,
-        |candidate| candidate.plan.entry == Entry::Returning && candidate.role == Role::Worker,
+        |Candidate { remote, plan, .. }| {
+            plan.entry == Entry::Returning && !remote.machine.certified.contains(&plan.address)
+        },
+        "its certificate is for another address. Unless the node was removed, add --moved.",
+    );
+    warn(
+        candidates,
+        |Candidate { remote, plan, role, .. }| {
+            plan.entry == Entry::Returning && *role == Role::Worker && !remote.machine.is_worker
+        },
         "if it was removed, it returns as a worker. A former control node still has the master key and all apps: erase it first.",
     );
     warn(
         candidates,
         |candidate| !candidate.remote.machine.programs.contains("systemd"),
         "without systemd, nothing starts the agent after a reboot.",
+    );
+    warn(
+        candidates,
+        |candidate| candidate.remote.machine.denies_outgoing,
+        "ufw denies outgoing traffic, and Regrow opens only incoming ports. Run `ufw allow out on regrow+` there, and \
+         `ufw allow out to ADDRESS` for each other node.",
+    );
+    warn(
+        candidates,
+        |candidate| candidate.remote.machine.limits_logins,
+        "ufw limits logins by ssh, and will refuse Regrow's commands in quick succession. Open port 8500 for this machine, or set \
+         ControlMaster, ControlPath and ControlPersist in your ssh configuration.",
     );
     Ok(())
 }

@@ -34,6 +34,10 @@ pub(super) async fn hand_over(nodes: &[&Candidate], destination: &Destination) -
     Ok(())
 }
 
+pub(super) fn is_in_context(destination: &Destination) -> bool {
+    destination.context_folder().is_some_and(|folder| folder.path(FILE).exists())
+}
+
 pub(super) async fn save(context: &Folder, cluster: &Client) -> Result<(), Failure> {
     let key = regrow_backup::cli::recovery_key(cluster).await?;
     if context.read_if_there(FILE)?.is_some_and(|known| known.trim() != key) {

@@ -126,7 +126,10 @@ impl Setup<'_> {
             (_, Entry::Member) => {}
             (Some(cluster), _) => self.join(candidate, cluster).await?,
             (None, _) if self.destination.is_new() => self.found(candidate).await?,
-            (None, _) => return Err(Failure::new(Code::Unreachable, "no node of the cluster answers")),
+            (None, _) => {
+                let hint = "a machine keeps the keys of its cluster, also after `node remove`; to found a new one, move its /var/lib/regrow and /etc/regrow away";
+                return Err(Failure::new(Code::Unreachable, format!("no node of the cluster answers\n  {hint}")));
+            }
         }
         self.destination.remember(candidate).await?;
         drop(turn);

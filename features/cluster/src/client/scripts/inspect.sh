@@ -15,7 +15,12 @@ for address in $(hostname -I); do echo "address $address"; done
 # The states of listening sockets. Source: proc(5).
 cat /proc/net/tcp /proc/net/tcp6 | awk '$4 == "0A" { sub(".*:", "", $2); print "port", $2 }'
 cat /proc/net/udp /proc/net/udp6 | awk '$4 == "07" { sub(".*:", "", $2); print "udp-port", $2 }'
-echo "firewall $(active_firewall)"
+firewall=$(active_firewall)
+echo "firewall $firewall"
+if [ "$firewall" = ufw ]; then
+    grep -qs "^### tuple ### limit[a-z_-]* [a-z]* ${SSH_CONNECTION##* } " /etc/ufw/user.rules && echo "ufw limits-ssh"
+    grep -qsE '^DEFAULT_OUTPUT_POLICY="?(DROP|REJECT)' /etc/default/ufw && echo "ufw denies-outgoing"
+fi
 if grep -qs '^behind-nat: *true' $settings; then
     sed -n 's/^address:[ "'\'']*\([0-9.]*\).*/nat-address \1/p' $settings
 fi

@@ -76,11 +76,14 @@ apt() { # ARGUMENT…
     return 1
 }
 
+# apt also fails for another package that is half configured.
+apt_install() { apt install "$1" || dpkg-query -W -f '${Status}' "$1" 2>/dev/null | grep -q 'ok installed'; } # PACKAGE
+
 add_package() { # PACKAGE DEBIAN-PACKAGE
     if has apt-get; then
         # Debian would start the server at once, and etcd's takes the agent's port.
         case $1 in etcd | haproxy) if has_systemd; then logged systemctl mask "$1"; fi ;; esac
-        apt install "$2" || { apt update || true; apt install "$2"; }
+        apt_install "$2" || { apt update || true; apt_install "$2"; }
     elif has dnf; then
         logged dnf -y install "$1"
     elif has zypper; then

@@ -82,9 +82,12 @@ impl<'a> Preflight<'a> {
         network: ClusterNetwork,
         mut machines: Vec<&mut RemoteMachine>,
     ) -> Result<Preflight<'a>, Failure> {
+        let admitted = destination.routes().admitted;
         let is_in_place = |machine: &Machine| {
-            let address = destination.node_of(machine).and_then(|node| node.address.parse().ok());
-            address.is_some_and(|address| machine.addresses.contains(&address))
+            let Some(node) = destination.node_of(machine) else { return false };
+            // After an interrupted move, the firewalls may still admit the former address.
+            let mut known = node.address.parse().into_iter().chain(admitted.get(&node.name).copied());
+            known.all(|address| machine.addresses.contains(&address))
         };
         let adds_addresses = machines.iter().any(|remote| !is_in_place(&remote.machine));
         let is_careful = network.is_strict() && adds_addresses;

@@ -4,6 +4,7 @@ use super::{CheckedNetwork, Host};
 use crate::cli::machines::named;
 use crate::client::probe::{self, UdpTarget};
 use crate::client::remote::RemoteMachine;
+use crate::decide::plan::Entry;
 use crate::decide::ports::{self, ClosedPorts, Port, Protocol, VISITOR_PORTS};
 use futures_util::future::{join_all, try_join_all};
 use regrow_client::exit::Failure;
@@ -64,7 +65,8 @@ impl CheckedNetwork<'_> {
         let problem = async |host: &Host<'_>, port: u16| {
             let node = &host.peer.node;
             let remote = host.remote?;
-            if remote.machine.taken_ports.contains(&port) {
+            // On a node that moves, its own proxy has the port.
+            if host.entry == Some(Entry::New) && remote.machine.taken_ports.contains(&port) {
                 let fix = format!("Stop the program that `ss -lptn sport = {port}` names.");
                 return Some(format!("port {port} of {node} is taken, so it cannot serve a domain. {fix}"));
             }
