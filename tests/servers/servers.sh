@@ -58,11 +58,11 @@ rent_server() { # HOST MIRROR: a new one, such as from debian-13. Its ufw admits
 }
 
 switch_on() { # HOST
-    local shared=()
+    local shared=() boot=n$1-$SECONDS
     (
         for cgroup in $CGROUPS; do
-            mkdir -p "$cgroup/n$1-$SECONDS"
-            echo $BASHPID >"$cgroup/n$1-$SECONDS/cgroup.procs"
+            mkdir -p "$cgroup/$boot"
+            echo $BASHPID >"$cgroup/$boot/cgroup.procs"
         done
         # The cluster's spec names this file of the laptop.
         [ ! -e "$TOP/pebble.pem" ] || shared=("--bind-ro=$TOP/pebble.pem")
