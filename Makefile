@@ -3,7 +3,7 @@
 CARGO ?= cargo
 EXAMPLE ?= examples/web/regrow.yaml
 
-.PHONY: help run check test test-all t lint bench build package dist install-run install-check install-test install-bench install-package sim soak fuzz
+.PHONY: help run check test test-all t lint bench build package dist docs install-run install-check install-test install-bench install-package sim soak fuzz
 
 help:
 	@echo "make run     build Regrow, run examples/web: three web servers behind HAProxy (Ctrl-C stops it)"
@@ -16,6 +16,7 @@ help:
 	@echo "make install-test  installs the programs that the tests need, as make test-all does first"
 	@echo "make bench   measure against peers; the table goes to bench/RESULTS.md"
 	@echo "make lint    formatting, clippy, shellcheck, ruff, mypy, links of the docs, workflows, licences"
+	@echo "make docs    build the manual as a site with a search, in target/docs/site"
 	@echo "make soak    the heavy tests at full size, hours of them; ONLY='crash::' for some"
 	@echo "make sim     the simulator at length: SEEDS=100000 make sim"
 	@echo "make fuzz    up to ten minutes for each decoder and parser; fuzz/run.sh RUNS TARGET for some"
@@ -39,6 +40,9 @@ package: install-package
 dist:
 	@scripts/install.sh dist
 	PROFILE=$(PROFILE) packaging/dist.sh
+
+docs:
+	@scripts/docs.sh
 
 lint:
 	@scripts/lint.sh

@@ -33,8 +33,9 @@ if command -v micromamba >/dev/null; then
     fi
     "$tools/bin/actionlint" .github/workflows/*.yaml || status=1
     "$tools/bin/cargo-deny" --locked check licenses sources || status=1
+    scripts/docs.sh >/dev/null || status=1
 else
-    echo "Not checked, because micromamba is not on the PATH: the workflows, and the licences of the dependencies."
+    echo "Not checked, because micromamba is not on the PATH: the workflows, the licences of the dependencies, and the site of the manual."
     [ "${CI:-}" != true ] || status=1
 fi
 
