@@ -85,7 +85,7 @@ pub(super) const ENVIRONMENT: [(&str, &str); 2] = [
 
 /// Why the member's process cannot be prepared.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum PrepareError {
+pub(super) enum MemberSetupError {
     #[error("this node has no keys, and the members of a store need them: `regrow init --help`")]
     NoKeys,
     #[error("cannot write {}: {error}", path.display())]
@@ -98,8 +98,8 @@ pub(super) fn process(
     quota: Quota,
     bind_scope: BindScope,
     ordered: &MemberOrder,
-) -> Result<Process, PrepareError> {
-    let keys = Folder::found(data).ok_or(PrepareError::NoKeys)?;
+) -> Result<Process, MemberSetupError> {
+    let keys = Folder::found(data).ok_or(MemberSetupError::NoKeys)?;
     let MemberOrder { member, token } = ordered;
     let folder = data.join(FOLDER);
     let mut command = vec![PROGRAM.to_owned()];
@@ -116,9 +116,9 @@ pub(super) fn process(
     // etcd reads its authorities when it starts. The copy tells which ones it has read.
     let authorities = folder.join(AUTHORITIES);
     std::fs::copy(keys.path(CA), &authorities)
-        .map_err(|error| PrepareError::Write { path: authorities.clone(), error })?;
+        .map_err(|error| MemberSetupError::Write { path: authorities.clone(), error })?;
     std::fs::write(folder.join(REVOKED), revoked(&keys).unwrap_or_default())
-        .map_err(|error| PrepareError::Write { path: folder.join(REVOKED), error })?;
+        .map_err(|error| MemberSetupError::Write { path: folder.join(REVOKED), error })?;
     for prefix in ["", "peer-"] {
         for (name, path) in [
             ("cert-file", keys.path(NODE)),

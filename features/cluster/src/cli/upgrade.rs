@@ -257,8 +257,8 @@ fn check<'a>(
             return Err(refuse("its agent was started neither as regrow.service nor by `regrow node add`"));
         }
     }
-    let misfit = package.build.misfit(machine).filter(|_| !machine.digests.contains(&package.build.sha256));
-    misfit.map_or(Ok(node), |why| Err(refuse(&why.to_string())))
+    let mismatch = package.build.mismatch(machine).filter(|_| !machine.digests.contains(&package.build.sha256));
+    mismatch.map_or(Ok(node), |why| Err(refuse(&why.to_string())))
 }
 
 async fn current(cluster: &Client) -> Result<Status, Failure> {

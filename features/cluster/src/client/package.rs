@@ -48,7 +48,7 @@ impl Packages {
     /// `--package`, or the running program. Where that program does not fit, the release's file for the machine.
     pub(crate) async fn choose(&self, machine: &Machine) -> Result<Package, Failure> {
         let is_given = matches!(self.default.source, Source::Given(_));
-        if is_given || self.default.build.misfit(machine).is_none() {
+        if is_given || self.default.build.mismatch(machine).is_none() {
             return Ok(self.default.clone());
         }
         let of_release = self.release.index().await?.and_then(|index| index.regrow_for(machine));

@@ -6,7 +6,7 @@ use super::scripts;
 use crate::decide::machine::Machine;
 use crate::decide::nat;
 use crate::decide::plan::Format;
-use crate::decide::problem::Misfit;
+use crate::decide::problem::PackageMismatch;
 use crate::decide::programs::{Program, SystemVersion};
 use crate::decide::release::ReleaseFile;
 use regrow_client::confirm::{ask_hidden, can_ask};
@@ -111,7 +111,7 @@ impl RemoteMachine {
             Format::Deb => "deb",
             Format::Rpm => "rpm",
             Format::Tar => "tar",
-            Format::Client => return Err(Failure::new(Code::Refused, Misfit::Client)),
+            Format::Client => return Err(Failure::new(Code::Refused, PackageMismatch::Client)),
         };
         let path = packages.fetch(package).await?;
         self.upload(&path, scripts::INSTALL, &format!("{format} {}", package.build.sha256)).await

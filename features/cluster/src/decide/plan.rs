@@ -1,7 +1,7 @@
 //! Checks a machine, and plans how it becomes a node.
 
 use super::machine::{AgentState, Machine};
-use super::problem::{Misfit, Problem, Problems};
+use super::problem::{MachineProblem, MachineProblems, PackageMismatch};
 use ipnet::IpNet;
 use regrow_model::Name;
 use std::collections::BTreeMap;
@@ -70,7 +70,12 @@ pub(crate) struct Planner {
 }
 
 impl Planner {
-    pub(crate) fn plan(&mut self, machine: &Machine, build: &Build, wanted: Option<&Name>) -> Result<Plan, Problems> {
+    pub(crate) fn plan(
+        &mut self,
+        machine: &Machine,
+        build: &Build,
+        wanted: Option<&Name>,
+    ) -> Result<Plan, MachineProblems> {
         let listed = machine.node.as_ref().and_then(|node| self.nodes.get(node)).copied();
         let is_at_listed_address = listed.is_some_and(|address| machine.addresses.contains(&address));
         let entry = match machine.node {
@@ -91,34 +96,34 @@ impl Planner {
 
         let mut problems = if entry == Entry::New { problems(machine) } else { Vec::new() };
         if installs {
-            problems.extend(build.misfit(machine).map(Problem::Package));
+            problems.extend(build.mismatch(machine).map(MachineProblem::Package));
         }
         problems.extend(self.address_problem(machine, &plan));
         if entry != Entry::New && !machine.can_join && machine.agent != AgentState::Stopped {
-            problems.push(Problem::EarlierRelease);
+            problems.push(MachineProblem::EarlierRelease);
         }
         if wanted.is_some_and(|wanted| *wanted != plan.node) {
-            problems.push(Problem::Renamed(plan.node.clone()));
+            problems.push(MachineProblem::Renamed(plan.node.clone()));
         }
         problems.extend(self.conflicts(&plan));
         if !problems.is_empty() {
-            return Err(Problems(problems));
+            return Err(MachineProblems(problems));
         }
         self.planned.push(plan.clone());
         Ok(plan)
     }
 
-    fn address_problem(&self, machine: &Machine, plan: &Plan) -> Option<Problem> {
+    fn address_problem(&self, machine: &Machine, plan: &Plan) -> Option<MachineProblem> {
         let Plan { node, address, .. } = plan.clone();
         if !machine.addresses.contains(&address) {
-            return Some(Problem::AddressLost { node, address });
+            return Some(MachineProblem::AddressLost { node, address });
         }
         let network = self.network.filter(|network| !network.contains(&address))?;
-        Some(Problem::OutsideNetwork { node, address, network })
+        Some(MachineProblem::OutsideNetwork { node, address, network })
     }
 
     /// The other machines and nodes that have the planned name or address.
-    fn conflicts(&self, plan: &Plan) -> impl Iterator<Item = Problem> {
+    fn conflicts(&self, plan: &Plan) -> impl Iterator<Item = MachineProblem> {
         let in_command = self.planned.iter().find(|other| other.node == plan.node || other.address == plan.address);
         let in_cluster = self.nodes.iter().find(|(name, address)| match plan.entry {
             Entry::New => **name == plan.node || **address == plan.address,
@@ -126,14 +131,14 @@ impl Planner {
             Entry::Returning | Entry::Member => false,
         });
         let given_twice =
-            in_command.map(|other| Problem::GivenTwice { node: other.node.clone(), address: other.address });
-        given_twice.into_iter().chain(in_cluster.map(|(name, _)| Problem::TakenBy(name.clone())))
+            in_command.map(|other| MachineProblem::GivenTwice { node: other.node.clone(), address: other.address });
+        given_twice.into_iter().chain(in_cluster.map(|(name, _)| MachineProblem::TakenBy(name.clone())))
     }
 
-    fn address(&self, machine: &Machine) -> Result<IpAddr, Problem> {
+    fn address(&self, machine: &Machine) -> Result<IpAddr, MachineProblem> {
         let fitting = machine.addresses.iter().filter(|ip| self.network.is_none_or(|network| network.contains(*ip)));
         let found = fitting.min_by_key(|ip| !machine.certified.contains(ip));
-        found.copied().ok_or(self.network.map_or(Problem::NoAddress, Problem::NoAddressIn))
+        found.copied().ok_or(self.network.map_or(MachineProblem::NoAddress, MachineProblem::NoAddressIn))
     }
 
     /// Machines from one image often have one host name. Then the address tells them apart.
@@ -149,15 +154,17 @@ impl Planner {
 
 impl Build {
     /// Why it cannot be installed on a machine.
-    pub(crate) fn misfit(&self, machine: &Machine) -> Option<Misfit> {
+    pub(crate) fn mismatch(&self, machine: &Machine) -> Option<PackageMismatch> {
         let lacks = |program: &str| !machine.programs.contains(program);
         let other_architecture = self.architecture.clone().filter(|own| *own != machine.architecture);
         match (self.format, other_architecture) {
-            (Format::Client, _) => Some(Misfit::Client),
-            (_, Some(program)) => Some(Misfit::Architecture { machine: machine.architecture.clone(), program }),
-            (Format::Deb, _) if lacks("dpkg") => Some(Misfit::NoDpkg),
-            (Format::Rpm, _) if lacks("rpm") => Some(Misfit::NoRpm),
-            _ if machine.is_packaged && !self.is_packaged() => Some(Misfit::Packaged),
+            (Format::Client, _) => Some(PackageMismatch::Client),
+            (_, Some(program)) => {
+                Some(PackageMismatch::Architecture { machine: machine.architecture.clone(), program })
+            }
+            (Format::Deb, _) if lacks("dpkg") => Some(PackageMismatch::NoDpkg),
+            (Format::Rpm, _) if lacks("rpm") => Some(PackageMismatch::NoRpm),
+            _ if machine.is_packaged && !self.is_packaged() => Some(PackageMismatch::Packaged),
             _ => None,
         }
     }
@@ -167,22 +174,22 @@ impl Build {
     }
 }
 
-fn problems(machine: &Machine) -> Vec<Problem> {
+fn problems(machine: &Machine) -> Vec<MachineProblem> {
     let mut problems = Vec::new();
     if machine.system != "Linux" {
-        problems.push(Problem::NotLinux(machine.system.clone()));
+        problems.push(MachineProblem::NotLinux(machine.system.clone()));
     }
     for (port, purpose) in PORTS.into_iter().filter(|(port, _)| machine.taken_ports.contains(port)) {
-        problems.push(Problem::PortTaken { port, purpose });
+        problems.push(MachineProblem::PortTaken { port, purpose });
     }
     if machine.clock_ahead.unsigned_abs() > CLOCK_SECONDS_MAX {
-        problems.push(Problem::Clock { seconds_ahead: machine.clock_ahead });
+        problems.push(MachineProblem::Clock { seconds_ahead: machine.clock_ahead });
     }
     if let Some(free_mib) = machine.free_mib.filter(|free| *free < FREE_MIB_MIN) {
-        problems.push(Problem::DiskSpace { free_mib, needed_mib: FREE_MIB_MIN });
+        problems.push(MachineProblem::DiskSpace { free_mib, needed_mib: FREE_MIB_MIN });
     }
     if machine.has_instances || machine.agent == AgentState::Unmanaged {
-        problems.push(Problem::InUse);
+        problems.push(MachineProblem::InUse);
     }
     problems
 }
@@ -202,7 +209,7 @@ mod tests {
     const BARE: &str = "system Linux\narchitecture x86_64\nhost-name Web1.example\ntime 101\naddress 10.0.0.2\n";
 
     /// The lines of `report` replace those of a bare machine.
-    fn plan(report: &str, change: impl Fn(&mut Planner)) -> Result<Plan, Problems> {
+    fn plan(report: &str, change: impl Fn(&mut Planner)) -> Result<Plan, MachineProblems> {
         let build = Build { format: Format::Program, sha256: "abc".into(), architecture: Some("x86_64".into()) };
         let nodes = [("db".parse().expect("a name"), IpAddr::from([10, 0, 0, 1]))].into();
         let mut planner = Planner { nodes, ..Planner::default() };
@@ -240,7 +247,7 @@ mod tests {
         assert_eq!(entry_and_address(running), Ok((Entry::Moved, "10.0.0.2".to_owned())));
         let unmoved = format!("{running}\naddress 10.0.0.1");
         assert_eq!(entry_and_address(&unmoved), Ok((Entry::Member, "10.0.0.1".to_owned())));
-        let taken = Problem::TakenBy("db".parse().expect("a name"));
+        let taken = MachineProblem::TakenBy("db".parse().expect("a name"));
         assert_eq!(moved("certificate web\naddress 10.0.0.1"), Err(taken.into()));
     }
 
@@ -254,7 +261,8 @@ mod tests {
 
     #[test]
     fn names_and_addresses() {
-        let shown = |plan: Result<Plan, Problems>| plan.map(|it| format!("{} {}", it.node, it.address)).expect("fits");
+        let shown =
+            |plan: Result<Plan, MachineProblems>| plan.map(|it| format!("{} {}", it.node, it.address)).expect("fits");
         assert_eq!(shown(plan("address 127.0.0.1", |_| ())), "web1 10.0.0.2");
         assert_eq!(shown(plan("host-name db", |_| ())), "node-10-0-0-2 10.0.0.2");
         assert_eq!(shown(plan("", |it| it.host_names = vec!["web1".into(); 2])), "node-10-0-0-2 10.0.0.2");

@@ -7,10 +7,10 @@ use std::net::IpAddr;
 
 /// All problems of one machine. They are shown with a line for each.
 #[derive(Debug, PartialEq)]
-pub(crate) struct Problems(pub(crate) Vec<Problem>);
+pub(crate) struct MachineProblems(pub(crate) Vec<MachineProblem>);
 
 #[derive(Debug, PartialEq, thiserror::Error)]
-pub(crate) enum Problem {
+pub(crate) enum MachineProblem {
     #[error("it runs {0}, and Regrow needs Linux")]
     NotLinux(String),
     #[error("port {port} ({purpose}) is taken: stop the program that `ss -lptun sport = {port}` names")]
@@ -26,7 +26,7 @@ pub(crate) enum Problem {
     #[error("Regrow is in use there: to start afresh, run `regrow down` and move /var/lib/regrow away")]
     InUse,
     #[error("{0}")]
-    Package(Misfit),
+    Package(PackageMismatch),
     #[error("it has no address that other machines could reach")]
     NoAddress,
     #[error("it has no address in {0}")]
@@ -50,7 +50,7 @@ pub(crate) enum Problem {
 
 /// Why a file cannot install Regrow on a machine.
 #[derive(Debug, PartialEq, thiserror::Error)]
-pub(crate) enum Misfit {
+pub(crate) enum PackageMismatch {
     #[error("this program is the client, which has no agent for it: {OTHER_PACKAGE}")]
     Client,
     #[error("its processor is {machine}, and this program is for {program}: {OTHER_PACKAGE}")]
@@ -65,15 +65,15 @@ pub(crate) enum Misfit {
 
 const OTHER_PACKAGE: &str = "give the place of this release with --release, or a package with --package FILE";
 
-impl From<Problem> for Problems {
-    fn from(problem: Problem) -> Problems {
-        Problems(vec![problem])
+impl From<MachineProblem> for MachineProblems {
+    fn from(problem: MachineProblem) -> MachineProblems {
+        MachineProblems(vec![problem])
     }
 }
 
-impl fmt::Display for Problems {
+impl fmt::Display for MachineProblems {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let lines = Vec::from_iter(self.0.iter().map(Problem::to_string));
+        let lines = Vec::from_iter(self.0.iter().map(MachineProblem::to_string));
         f.write_str(&lines.join("\n  "))
     }
 }
