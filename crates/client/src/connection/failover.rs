@@ -1,13 +1,14 @@
 //! Chooses an agent of a context: the first that answers and reaches its store.
 
-use super::{Body, Client, STORE_OUTAGE};
+use super::{Body, Client, STORE_OUTAGE, Tunnel};
 use crate::context::{CLUSTER_INFO, ClusterInfo, Context};
-use crate::credentials::Access;
+use crate::credentials::{Access, SYSTEM_DATA};
 use crate::exit::{Code, Failure};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use hyper::Method;
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Mutex;
 
@@ -45,7 +46,8 @@ impl Failover {
             let mut logins = Vec::from_iter(&context.routes.logins);
             logins.sort_by_key(|(node, _)| !context.routes.agents.contains_key(*node));
             let logins = logins.into_iter().take(LOGINS_MAX).map(|(_, ssh)| ssh.clone());
-            let logins = logins.map(|ssh| Client::over_ssh(ssh.with_option("BatchMode=yes")));
+            let tunnels = logins.map(|ssh| Tunnel::new(ssh.with_option("BatchMode=yes"), SYSTEM_DATA));
+            let logins = tunnels.map(|tunnel| Client::Ssh(Arc::new(tunnel.shared_in(context.folder.as_path()))));
             agents.extend((1..).map(|place| HEAD_START * place).zip(logins));
         }
         Ok(Failover { context, agents, chosen: Mutex::default() })

@@ -1,6 +1,7 @@
 //! HTTP client for the agent's API, over its Unix socket, TCP or ssh.
 
 mod failover;
+mod multiplexing;
 mod tunnel;
 
 pub use tunnel::PROXY_READY;
