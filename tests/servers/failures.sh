@@ -74,11 +74,6 @@ echo 'kernel/net/netfilter/nf_tables.ko.xz:' >"$modules/modules.dep"
 rm m5/usr/bin/wireguard-go
 has 'n5: its kernel lacks the module xt_conntrack.*lacks the module wireguard' "${add[@]}"
 
-echo '--- strict rules of ufw'
-lacks 'ufw (denies|limits)' "${add[@]}"
-inside 5 'ufw limit 22/tcp && ufw default deny outgoing'
-has 'n5: ufw denies outgoing.*n5: ufw limits logins' "${add[@]}"
-
 echo '--- an update of the programs'
 member() { inside "$1" pgrep -x etcd; }
 is_restarted() { [ "$(member "$1" || echo "$2")" != "$2" ]; } # HOST PID

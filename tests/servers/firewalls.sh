@@ -1,6 +1,6 @@
 #!/bin/bash
 # ufw and firewalld change only with consent. They admit the nodes and no stranger to the cluster's ports, also after a reboot, and
-# close again for a node that is removed. The user's own rules stay.
+# close again for a node that is removed. The user's own rules stay, also a limit of logins and a ban of outgoing traffic.
 # shellcheck source=tests/backups/machines.sh
 . "$REPOSITORY/tests/backups/machines.sh"
 # shellcheck source=tests/servers/servers.sh
@@ -16,15 +16,16 @@ for host in 2 3 4; do rent_server $host debian-13; done
 inside 3 'ufw disable && apt-get -q update && apt-get install -qy --no-install-recommends firewalld' &>>boot.log
 soon inside 3 firewall-cmd --state
 inside 3 firewall-cmd --add-port=9000/tcp
+inside 2 "ufw default deny outgoing && ufw allow out to 10.77.0.1"
 before=$(rules)
 machines=(root@10.77.0.{2,3})
 
 echo '--- without consent'
 has 'ufw is on there: .--firewall open.*firewalld is on there' exits 3 regrow cluster create "${machines[@]}"
 has 'not confirmed' exits 3 script -qec "regrow cluster create ${machines[*]}" /dev/null <<<no
-has 'ufw is on there' exits 3 regrow cluster create "${machines[@]}" --yes --firewall keep
+has 'ufw is on there.*ufw denies outgoing traffic on n2' exits 3 regrow cluster create "${machines[@]}" --yes --firewall keep
 has 'Warning: ports between the nodes are closed' regrow node add "${machines[@]}" --yes --dry-run
-has 'firewalls of n2 \(ufw\), n3 \(firewalld\) are opened' regrow cluster create "${machines[@]}" --yes --dry-run
+has 'firewalls of n2 \(ufw\), n3 \(firewalld\) are opened.*outgoing, on n2' regrow cluster create "${machines[@]}" --yes --dry-run
 is "$before" rules
 
 echo '--- with consent'
@@ -43,3 +44,8 @@ echo '--- a removed node'
 has 'Closing the firewalls of the other nodes for 10.77.0.4' regrow node remove n4 --yes
 inside 3 firewall-cmd --add-port=9000/tcp
 is "$two_nodes" rules
+
+echo '--- more commands than ufw allows logins'
+inside 2 ufw limit 22/tcp
+inside 3 systemctl stop ssh.socket ssh.service
+for _ in {1..12}; do has 'n2 +ready' regrow node ls; done

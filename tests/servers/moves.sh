@@ -1,6 +1,7 @@
 #!/bin/bash
 # Nodes whose addresses change keep their names and their data after `node add --moved`: the node that hosts the store, a member of the
 # store behind NAT, the node of a database's primary, and a worker. Firewalls follow, and a copy of a running node is refused.
+# A worker also moves without ssh, and two members move after the store has lost its majority.
 # shellcheck source=tests/databases/site.sh disable=SC2119
 . "$REPOSITORY/tests/databases/site.sh"
 # shellcheck source=tests/servers/servers.sh
@@ -87,3 +88,23 @@ for host in $(printf '%s\n' "$primary" 3 4 5 | awk '!seen[$0]++'); do
     soon is hello curl -ksS --connect-to "::${addresses[host]}:" https://shop.test/
     for other in 2 3 4 5; do lacks "${former//./\\.}\b" inside $other 'ufw status && ip address'; done
 done
+
+echo '--- a worker, without ssh'
+regrow node token --worker >"$TOP"/m5/root/token
+for host in 2 3 4; do inside $host ufw allow from 10.77.0.25; done
+join=(regrow node join token --moved --address 10.77.0.25)
+inside 5 ip address add 10.77.0.25/24 dev eth0
+has 'keys of n5, but that node still runs at 10.77.0.15' exits 3 inside 5 "${join[@]}"
+inside 5 ip address del 10.77.0.25/24 dev eth0
+change_address 5
+has 'n5 has the address 10.77.0.25 now' inside 5 "${join[@]}"
+soon is_ready 5
+
+echo '--- two members of the store at once'
+for host in 3 4; do change_address $host; done
+soon inside 2 regrow store recover --yes
+regrow node add "root@${addresses[3]}" "root@${addresses[4]}" --moved --yes
+for host in 2 3 4 5; do soon is_ready $host; done
+soon has 'one member may fail' inside 4 regrow store status
+within 5 is_whole
+soon is "$count" rows

@@ -72,6 +72,7 @@ impl ClusterApi {
         if let Some((_, last)) = issued.last().filter(|(_, last)| is_revoked(last) && !last.is_of_worker()) {
             self.check_expelled(last).await?;
         }
+        self.check_no_copy(&request).await?;
         tokens::write(key, &record).await?;
 
         let known =
@@ -116,6 +117,22 @@ impl ClusterApi {
         let is_recent = changed.is_ok_and(|at| at.elapsed().is_ok_and(|age| age < EXPULSION_MAX));
         if is_recent && !expulsion::is_finished(&*self.agent.store, &last.serial).await.map_err(unavailable)? {
             return Err(unavailable(format!("the removal of the earlier node {} is not finished", last.subject)));
+        }
+        Ok(())
+    }
+
+    /// A machine from a node's disk image has that node's key too. It must not take the place of the running original.
+    async fn check_no_copy(&self, request: &JoinRequest) -> Result<(), AgentError> {
+        let node = request.node.clone();
+        let listed = self.agent.inspect(move |state| state.view().nodes.get(&node).cloned()).await?;
+        let Some(listed) = listed.filter(|listed| listed.address != request.address.to_string()) else { return Ok(()) };
+        // The node that hosts the store asks its own agent when it moves.
+        let can_ask = request.node != self.agent.node && listed.http.is_some();
+        if can_ask && agents::reach(&self.agent, request.node.clone(), Hop { forwarded: false }).await.is_ok() {
+            return Err(AgentError::Refused(format!(
+                "this machine has the keys of {}, but that node still runs at {}",
+                request.node, listed.address
+            )));
         }
         Ok(())
     }

@@ -25,8 +25,6 @@ pub(crate) struct Machine {
     pub(crate) ssh_port: Option<u16>,
     /// The firewall that is on, if Regrow can open it.
     pub(crate) firewall: Option<Firewall>,
-    /// Its ufw refuses the sixth login within 30 s.
-    pub(crate) limits_logins: bool,
     /// Its ufw drops outgoing traffic that no rule allows.
     pub(crate) denies_outgoing: bool,
     /// The UDP ports on which any program listens.
@@ -45,6 +43,8 @@ pub(crate) struct Machine {
     pub(crate) version: Option<String>,
     pub(crate) is_packaged: bool,
     pub(crate) can_join: bool,
+    /// Its Regrow has `node join --moved`.
+    pub(crate) can_move: bool,
     /// The SHA-256 of the program, and of the package that it came from.
     pub(crate) digests: Vec<String>,
     pub(crate) agent: AgentState,
@@ -117,8 +117,7 @@ impl Machine {
             is_node_behind_nat: nat_address.is_some(),
             ssh_port: one("ssh-port").parse().ok(),
             firewall: [Firewall::Ufw, Firewall::Firewalld].into_iter().find(|kind| kind.as_str() == one("firewall")),
-            limits_logins: all("ufw").any(|rule| rule == "limits-ssh"),
-            denies_outgoing: all("ufw").any(|rule| rule == "denies-outgoing"),
+            denies_outgoing: one("denies-outgoing") == "yes",
             udp_ports: ports("udp-port").collect(),
             taken_ports: ports("port").chain(ports("udp-port")).filter(|port| !own_ports.contains(port)).collect(),
             programs: all("has").map(str::to_owned).collect(),
@@ -126,6 +125,7 @@ impl Machine {
             version: one("version").strip_prefix("regrow ").map(str::to_owned),
             is_packaged: one("packaged") == "yes",
             can_join: one("can-join") == "yes",
+            can_move: one("can-move") == "yes",
             digests: all("digest").map(str::to_owned).collect(),
             agent: match one("agent").as_str() {
                 "current" => AgentState::Current,

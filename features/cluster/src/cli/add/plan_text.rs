@@ -2,6 +2,7 @@
 
 use super::destination::Destination;
 use super::{Candidate, Role, redundancy};
+use crate::decide::machine::AgentState;
 use crate::decide::plan::Entry;
 use crate::decide::ports::ClusterNetwork;
 use regrow_client::exit::{Failure, print, say};
@@ -59,20 +60,13 @@ pub(super) fn show(candidates: &[Candidate], destination: &Destination, founding
     );
     warn(
         candidates,
+        |Candidate { remote, plan, .. }| plan.entry == Entry::Moved && remote.machine.agent == AgentState::Stopped,
+        "if this machine is a copy of the node, the original must never start again.",
+    );
+    warn(
+        candidates,
         |candidate| !candidate.remote.machine.programs.contains("systemd"),
         "without systemd, nothing starts the agent after a reboot.",
-    );
-    warn(
-        candidates,
-        |candidate| candidate.remote.machine.denies_outgoing,
-        "ufw denies outgoing traffic, and Regrow opens only incoming ports. Run `ufw allow out on regrow+` there, and \
-         `ufw allow out to ADDRESS` for each other node.",
-    );
-    warn(
-        candidates,
-        |candidate| candidate.remote.machine.limits_logins,
-        "ufw limits logins by ssh, and will refuse Regrow's commands in quick succession. Open port 8500 for this machine, or set \
-         ControlMaster, ControlPath and ControlPersist in your ssh configuration.",
     );
     Ok(())
 }

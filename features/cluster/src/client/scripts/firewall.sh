@@ -27,6 +27,12 @@ ufw_rules() { # PUBLIC-PORTS NODE-PORTS ADDRESS…: as `ufw show added` prints t
         echo "allow from $address to any port $tcp proto tcp $comment"
         echo "allow from $address to any port $udp proto udp $comment"
     done
+    ufw_denies_outgoing || return 0
+    echo "allow out on regrow+ $comment"
+    for address in "$@"; do
+        echo "allow out to $address port $tcp proto tcp $comment"
+        echo "allow out to $address port $udp proto udp $comment"
+    done
 }
 
 ufw_added() { ufw show added | sed -n 's/^ufw //p'; }
@@ -42,7 +48,7 @@ ufw_missing() {
 ufw_open() { ufw_missing "$@" | xargs -r -L 1 ufw; }
 
 ufw_close() { # ADDRESS
-    ufw_added | grep -F "from $1 to" | sed -n "s/ $comment\$//p" | xargs -r -L 1 ufw delete
+    ufw_added | grep -F -e "from $1 to" -e "out to $1 port" | sed -n "s/ $comment\$//p" | xargs -r -L 1 ufw delete
 }
 
 # The zones of the interfaces that lead to other machines.

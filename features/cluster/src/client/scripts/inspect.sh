@@ -17,10 +17,7 @@ cat /proc/net/tcp /proc/net/tcp6 | awk '$4 == "0A" { sub(".*:", "", $2); print "
 cat /proc/net/udp /proc/net/udp6 | awk '$4 == "07" { sub(".*:", "", $2); print "udp-port", $2 }'
 firewall=$(active_firewall)
 echo "firewall $firewall"
-if [ "$firewall" = ufw ]; then
-    grep -qs "^### tuple ### limit[a-z_-]* [a-z]* ${SSH_CONNECTION##* } " /etc/ufw/user.rules && echo "ufw limits-ssh"
-    grep -qsE '^DEFAULT_OUTPUT_POLICY="?(DROP|REJECT)' /etc/default/ufw && echo "ufw denies-outgoing"
-fi
+[ "$firewall" = ufw ] && ufw_denies_outgoing && echo "denies-outgoing yes"
 if grep -qs '^behind-nat: *true' $settings; then
     sed -n 's/^address:[ "'\'']*\([0-9.]*\).*/nat-address \1/p' $settings
 fi
@@ -42,6 +39,7 @@ if [ -x "$program" ]; then
     echo "version $("$program" --version)"
     [ "$program" = $unpackaged ] || echo "packaged yes"
     "$program" node join --help >/dev/null && echo "can-join yes"
+    "$program" node join --help | grep -q -e --moved && echo "can-move yes"
     own=$(digest "$program")
     echo "digest $own"
     sed -n "s/^$own /digest /p" $notes/package

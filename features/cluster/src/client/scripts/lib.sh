@@ -101,3 +101,5 @@ need_tar() { has tar || add_package tar tar || fail "cannot install the package 
 
 # A file that is moved keeps the label of SELinux that it got in its first folder.
 relabel() { ! has restorecon || restorecon -R "$@" || true; } # PATH…
+
+ufw_denies_outgoing() { grep -qsE '^DEFAULT_OUTPUT_POLICY="?(DROP|REJECT)' /etc/default/ufw; }

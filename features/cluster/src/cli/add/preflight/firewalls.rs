@@ -75,6 +75,14 @@ impl CheckedNetwork<'_> {
         if !public.is_empty() {
             text += &format!("  for everybody, on {}: 80/tcp, 443/tcp\n", public.join(", "));
         }
+        let strict = self.changes.iter().filter(|change| change.remote.machine.denies_outgoing);
+        let strict = Vec::from_iter(strict.map(|change| change.node.as_str()));
+        if !strict.is_empty() {
+            text += &format!(
+                "  outgoing, on {}: those ports of the other nodes, and the private network\n",
+                strict.join(", ")
+            );
+        }
         print(&text)
     }
 

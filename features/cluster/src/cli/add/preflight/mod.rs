@@ -64,6 +64,14 @@ pub(super) struct CheckedNetwork<'a> {
     changes: Vec<FirewallChange<'a>>,
 }
 
+/// When a port is tested.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Stage {
+    BeforeOpening,
+    /// For the ports that a firewall hides until it has its rules.
+    AfterOpening,
+}
+
 /// A machine of the cluster as it will be.
 struct Host<'a> {
     peer: Peer,
@@ -111,7 +119,7 @@ impl<'a> Preflight<'a> {
         let changes = if self.opens_firewalls { self.find_changes(&hosts).await? } else { Vec::new() };
         let checked = CheckedNetwork { preflight: self, hosts, changes };
         checked.show_changes()?;
-        checked.test(|host| !checked.opens(host), "nothing was changed").await?;
+        checked.test(Stage::BeforeOpening).await?;
         Ok(checked)
     }
 
@@ -153,7 +161,7 @@ impl CheckedNetwork<'_> {
             return Ok(());
         }
         self.add_rules().await?;
-        self.test(|host| self.opens(host), "only the firewalls were changed").await
+        self.test(Stage::AfterOpening).await
     }
 
     /// Saves the addresses that the firewalls admit. A new cluster has a context only when it has a node.
@@ -174,14 +182,19 @@ impl CheckedNetwork<'_> {
         self.changes.iter().any(|change| change.node == host.peer.node)
     }
 
-    /// Tests the ports of some hosts. `state`: for the error, what has changed so far.
-    async fn test(&self, is_tested: impl Fn(&Host<'_>) -> bool, state: &str) -> Result<(), Failure> {
+    /// `from`: `None` for visitors.
+    fn stage_of(&self, from: Option<&Host<'_>>, to: &Host<'_>) -> Stage {
+        let is_held_back = from.is_some_and(|from| from.denies_outgoing() && self.opens(from));
+        if is_held_back || self.opens(to) { Stage::AfterOpening } else { Stage::BeforeOpening }
+    }
+
+    async fn test(&self, stage: Stage) -> Result<(), Failure> {
         let Preflight { flags, network, .. } = self.preflight;
         if flags.no_port_check {
             return Ok(());
         }
         let (between_nodes, for_visitors) =
-            tokio::join!(self.closed_between_nodes(&is_tested), self.problems_for_visitors(&is_tested));
+            tokio::join!(self.closed_between_nodes(stage), self.problems_for_visitors(stage));
         for problem in for_visitors {
             say(format!("Warning: {problem}"));
         }
@@ -193,7 +206,17 @@ impl CheckedNetwork<'_> {
             say(format!("Warning: ports between the nodes are closed:{problems}"));
             return Ok(());
         }
+        let state = match stage {
+            Stage::BeforeOpening => "nothing was changed",
+            Stage::AfterOpening => "only the firewalls were changed",
+        };
         let hint = "open them for the other nodes, also in your provider's firewall, and run the same command again";
         Err(Failure::new(Code::Refused, format!("ports between the nodes are closed; {state}{problems}\n  {hint}")))
+    }
+}
+
+impl Host<'_> {
+    fn denies_outgoing(&self) -> bool {
+        self.remote.is_some_and(|remote| remote.machine.denies_outgoing)
     }
 }

@@ -1,6 +1,6 @@
 //! Tests the ports between the nodes, and those for visitors.
 
-use super::{CheckedNetwork, Host};
+use super::{CheckedNetwork, Host, Stage};
 use crate::cli::machines::named;
 use crate::client::probe::{self, UdpTarget};
 use crate::client::remote::RemoteMachine;
@@ -17,7 +17,7 @@ const SSH: Port = Port::tcp(22);
 
 /// One port of one host, to be tested from another.
 struct Way<'a> {
-    from: &'a Name,
+    from: &'a Host<'a>,
     sender: &'a RemoteMachine,
     to: &'a Host<'a>,
     port: Port,
@@ -31,12 +31,9 @@ impl Way<'_> {
 
 impl CheckedNetwork<'_> {
     /// A line for each problem.
-    pub(super) async fn closed_between_nodes(
-        &self,
-        is_tested: impl Fn(&Host<'_>) -> bool,
-    ) -> Result<Vec<String>, Failure> {
+    pub(super) async fn closed_between_nodes(&self, stage: Stage) -> Result<Vec<String>, Failure> {
         let mut ways = self.ways();
-        ways.retain(|way| is_tested(way.to));
+        ways.retain(|way| self.stage_of(Some(way.from), way.to) == stage);
         let (tcp, udp): (Vec<_>, Vec<_>) = ways.iter().partition(|way| way.port.protocol == Protocol::Tcp);
         let (closed_tcp, closed_udp) = tokio::try_join!(closed_tcp(&tcp), closed_udp(&udp))?;
 
@@ -48,7 +45,7 @@ impl CheckedNetwork<'_> {
             let mut closed = ClosedPorts::default();
             for way in closed_tcp.iter().chain(&closed_udp).filter(|way| !is_down && way.port != SSH) {
                 if way.to.peer.node == host.peer.node {
-                    closed.add(way.port, way.from);
+                    closed.add(way.port, &way.from.peer.node);
                 }
             }
             let sentences = closed.sentences();
@@ -57,11 +54,17 @@ impl CheckedNetwork<'_> {
             );
             lines.extend(self.hint(host).filter(|_| !sentences.is_empty()));
         }
+        if !self.preflight.opens_firewalls {
+            let senders = closed_tcp.iter().chain(&closed_udp).filter(|way| way.port != SSH).map(|way| way.from);
+            let strict = BTreeSet::from_iter(senders.filter(|host| host.denies_outgoing()).map(|host| &host.peer.node));
+            let hint = |node| format!("ufw denies outgoing traffic on {node}: `--firewall open` adds the rules");
+            lines.extend(strict.into_iter().map(hint));
+        }
         Ok(lines)
     }
 
     /// The ports of new machines at which visitors would not reach the proxy.
-    pub(super) async fn problems_for_visitors(&self, is_tested: impl Fn(&Host<'_>) -> bool) -> Vec<String> {
+    pub(super) async fn problems_for_visitors(&self, stage: Stage) -> Vec<String> {
         let problem = async |host: &Host<'_>, port: u16| {
             let node = &host.peer.node;
             let remote = host.remote?;
@@ -76,7 +79,7 @@ impl CheckedNetwork<'_> {
             let fix = self.hint(host).unwrap_or_else(|| "Open it, also in your provider's firewall".to_owned());
             Some(format!("port {port} of {node} cannot be reached from here, so visitors may get nothing. {fix}."))
         };
-        let hosts = self.hosts.iter().filter(|host| host.peer.is_new && is_tested(host));
+        let hosts = self.hosts.iter().filter(|host| host.peer.is_new && self.stage_of(None, host) == stage);
         let problems = hosts.flat_map(|host| VISITOR_PORTS.map(|port| problem(host, port)));
         join_all(problems).await.into_iter().flatten().collect()
     }
@@ -89,7 +92,7 @@ impl CheckedNetwork<'_> {
             for to in ports::targets(&peers, place).into_iter().map(|target| &self.hosts[target]) {
                 let needed = self.preflight.network.ports_between(&host.peer, &to.peer);
                 let ports = needed.into_iter().chain(to.remote.is_none().then_some(SSH));
-                ways.extend(ports.map(|port| Way { from: &host.peer.node, sender, to, port }));
+                ways.extend(ports.map(|port| Way { from: host, sender, to, port }));
             }
         }
         ways
@@ -115,7 +118,7 @@ impl CheckedNetwork<'_> {
 async fn closed_tcp<'a>(ways: &[&'a Way<'a>]) -> Result<Vec<&'a Way<'a>>, Failure> {
     let mut by_sender: BTreeMap<&Name, Vec<&Way<'_>>> = BTreeMap::new();
     for way in ways {
-        by_sender.entry(way.from).or_default().push(way);
+        by_sender.entry(&way.from.peer.node).or_default().push(way);
     }
     let closed_from = async |(from, mut ways): (&Name, Vec<&'a Way<'a>>)| {
         let targets = Vec::from_iter(ways.iter().map(|way| way.target()));
