@@ -48,4 +48,6 @@ is "$two_nodes" rules
 echo '--- more commands than ufw allows logins'
 inside 2 ufw limit 22/tcp
 inside 3 systemctl stop ssh.socket ssh.service
-for _ in {1..12}; do has 'n2 +ready' regrow node ls; done
+# Exit code 5: the store's two members restart after the revocation.
+for _ in {1..12}; do has 'n2 +ready' sh -c 'regrow node ls || [ $? = 5 ]'; done
+soon regrow node ls
