@@ -103,7 +103,8 @@ soon is_ready 5
 echo '--- two members of the store at once'
 for host in 3 4; do change_address $host; done
 soon inside 2 regrow store recover --yes
-regrow node add "root@${addresses[3]}" "root@${addresses[4]}" --moved --yes
+# The context does not have the new address of n5 yet.
+regrow node add "root@${addresses[3]}" "root@${addresses[4]}" "root@${addresses[5]}" --moved --yes
 for host in 2 3 4 5; do soon is_ready $host; done
 soon has 'one member may fail' inside 4 regrow store status
 within 5 is_whole
