@@ -44,12 +44,10 @@ pub(super) fn dialect_of(dialects: &Dialects, uri: &Uri) -> Option<Dialect> {
 
 pub(super) async fn check(
     State((guard, permissions, browsers, dialects)): State<(Guard, Permissions, Browsers, Dialects)>,
-    mut request: Request,
+    request: Request,
     next: Next,
 ) -> Response {
-    let (method, uri) = (request.method(), request.uri());
-    let line = RequestLine { method, path: uri.path(), query: uri.query().unwrap_or("") };
-    let asked = permissions.asked(line).unwrap_or(UNKNOWN);
+    let uri = request.uri();
     let dialect = dialect_of(&dialects, uri);
     let ignores_authorization = dialect.is_some_and(|dialect| dialect.ignores_authorization);
     let credentials = if ignores_authorization { Credentials::default() } else { Credentials::of(request.headers()) };
@@ -69,22 +67,37 @@ pub(super) async fn check(
         return too_many.into_response();
     }
     let context = RequestContext::new(caller.clone(), from, guard.audit().clone());
-    let did = verb(method);
-    let what = Target::Named(uri.path().chars().take(PATH_LENGTH_MAX).collect());
-    if let Err(why) = context.may(&asked, did, || what.clone()) {
-        return match dialect {
-            Some(dialect) => (dialect.refuse)(why.into()),
-            None => refuse(uri, request.headers(), page, why),
-        };
+    let uri = uri.clone();
+    let page = page.filter(|_| wants_html(request.headers()));
+    match (pass(&permissions, context, request, |request| next.run(request)).await, dialect) {
+        (Ok(response), _) if guard.asks_for_credentials() => while_valid(response, caller),
+        (Ok(response), _) => response,
+        (Err(why), Some(dialect)) => (dialect.refuse)(why.into()),
+        (Err(why), None) => refusal_response(&uri, page, why),
     }
+}
+
+/// Hands a request to its handler if the table allows that, and writes the audit log.
+pub(super) async fn pass<F: Future<Output = Response>>(
+    permissions: &Permissions,
+    context: RequestContext,
+    mut request: Request,
+    handle: impl FnOnce(Request) -> F,
+) -> Result<Response, Refused> {
+    let uri = request.uri();
+    let line = RequestLine { method: request.method(), path: uri.path(), query: uri.query().unwrap_or("") };
+    let asked = permissions.asked(line).unwrap_or(UNKNOWN);
+    let did = verb(request.method());
+    let what = Target::Named(uri.path().chars().take(PATH_LENGTH_MAX).collect());
+    context.may(&asked, did, || what.clone())?;
     let is_audited = is_change(&asked);
     request.extensions_mut().insert(context.clone());
-    let response = next.run(request).await;
+    let response = handle(request).await;
     if is_audited {
         let cause = response.extensions().get::<CauseId>().cloned();
         context.record_with_cause(did, what, cause, outcome(&response));
     }
-    if guard.asks_for_credentials() { while_valid(response, caller) } else { response }
+    Ok(response)
 }
 
 fn verb(method: &Method) -> &'static str {
@@ -131,8 +144,15 @@ impl From<Refused> for Refusal {
 
 /// The response for a caller who may not do this: `page` for a browser, else JSON.
 pub fn refuse(uri: &Uri, headers: &HeaderMap, page: Option<RefusalPage>, why: Refused) -> Response {
-    let wants_html = headers.get(header::ACCEPT).is_some_and(|accept| accept.as_bytes().starts_with(b"text/html"));
-    if let Some(page) = page.filter(|_| wants_html) {
+    refusal_response(uri, page.filter(|_| wants_html(headers)), why)
+}
+
+fn wants_html(headers: &HeaderMap) -> bool {
+    headers.get(header::ACCEPT).is_some_and(|accept| accept.as_bytes().starts_with(b"text/html"))
+}
+
+fn refusal_response(uri: &Uri, page: Option<RefusalPage>, why: Refused) -> Response {
+    if let Some(page) = page {
         return page(uri, why.into());
     }
     let mut response = Refusal::from(why).into_response();

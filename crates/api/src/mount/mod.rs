@@ -12,6 +12,7 @@ mod api;
 mod body;
 mod forwarded;
 mod guard;
+mod in_process;
 mod permissions;
 mod same_origin;
 mod share;
@@ -27,6 +28,7 @@ pub use body::usage;
 pub use forwarded::{TokenFinder, VIA_WORKER, via_worker};
 pub use guard::FailureReason;
 pub use guard::refuse;
+pub use in_process::InProcessApi;
 pub(crate) use permissions::is_below;
 pub use permissions::{Permission, Permissions, RequestLine, is_covered};
 pub use same_origin::host;
@@ -48,7 +50,9 @@ pub fn mount(apis: Vec<Api>, guard: Guard) -> Router {
     let dialects = guard::dialects(&apis);
     let streaming: share::Streaming = apis.iter().filter(|api| api.streams_bodies()).map(Api::prefix).collect();
     let routes = apis.into_iter().fold(Router::new(), |routes, api| routes.merge(api.into_routes()));
+    let in_process = InProcessApi { routes: routes.clone(), permissions: permissions.clone() };
     routes
+        .layer(axum::Extension(in_process))
         .fallback(async |request: Request| not_found(format!("there is no {}", request.uri().path())))
         .layer(axum::middleware::map_request(body::with_deadline))
         .layer(from_fn_with_state((permissions.clone(), streaming), share::wait))
