@@ -2,6 +2,7 @@
 //!
 //! Agents use the same client to ask each other.
 
+pub mod browser;
 pub mod bundle;
 pub mod clock;
 pub mod confirm;

@@ -73,6 +73,9 @@ pub const JOBS: &str = "/regrow/job/";
 /// The prefix of the contents of deployed files. They are not part of the view.
 pub const FILES: &str = "/regrow/files/";
 
+/// The output of the builds of releases, by app and commit. It is not in the view.
+pub const BUILD_OUTPUT: &str = "/regrow/build-output/";
+
 /// A part of a key, between two slashes.
 pub(crate) trait KeyPart: fmt::Display + Sized {
     fn read(text: &str) -> Option<Self>;

@@ -8,6 +8,8 @@
 
 #[cfg(feature = "agent")]
 pub mod api;
+#[cfg(feature = "agent")]
+mod build_output;
 pub mod cli;
 pub mod client;
 #[cfg(feature = "agent")]

@@ -61,7 +61,7 @@ impl Repositories {
         let settings = Settings { node, is_released, data, has_database_url, ..Settings::default() };
         let tree = folder.build((&mirror, commit), deploy, &settings, &inputs, blobs).await;
         let tree = tree.inspect_err(|error| repair(&mirror, deploy, error))?;
-        let tree = server_build::of_commit(&self.apps, &inputs, tree).await?;
+        let tree = server_build::of_commit(&self.apps, &inputs, commit, tree).await?;
         let build = builder::read_tree(&self.apps, inputs, tree).await?;
         builder::keep(&self.apps, deploy, build).await
     }

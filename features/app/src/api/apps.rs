@@ -1,7 +1,7 @@
 //! The routes below `/api/apps`, by which a folder is deployed.
 
 use super::http::Backend;
-use super::{app_builds, commands, permissions, releases};
+use super::{app_builds, changes, commands, permissions, releases};
 use crate::client::blobs::BATCH_MAX;
 use crate::client::compression::Compression;
 use crate::client::pipe::{self, blocking};
@@ -57,7 +57,8 @@ pub(crate) fn api(backend: Backend) -> Api {
         .route("/api/apps/{name}/build", post(app_builds::build))
         .route("/api/apps/{name}/plan", post(releases::plan))
         .route("/api/apps/{name}/releases", post(releases::release))
-        .route("/api/apps/{name}/changes", post(releases::amend))
+        .route("/api/apps/{name}/changes", post(changes::amend))
+        .route("/api/apps/{name}/changes/plan", post(changes::plan))
         .route("/api/apps/{name}/variables", post(commands::reveal))
         .route("/api/apps/{name}/scale", commands::operation(|body| read(body).map(Operation::Scale)))
         .route("/api/apps/{name}/restart", commands::operation(|body| read(body).map(Operation::Restart)))
@@ -88,7 +89,12 @@ async fn show(
     });
     let (mut details, has_container_nodes) = read.await?;
     let may_build_images = app_builds::may_build_images(caller.caller(), details.id.as_ref().unwrap_or(&app));
-    details.builder = Some(BuilderFacts { has_docker: docker::is_installed(), has_container_nodes, may_build_images });
+    details.builder = Some(BuilderFacts {
+        has_docker: docker::is_installed(),
+        has_container_nodes,
+        may_build_images,
+        keeps_output: true,
+    });
     permissions::may_view(&caller, details.id.as_ref().unwrap_or(&app), &permissions::APPLY)?;
     Ok(Json(details))
 }

@@ -37,6 +37,7 @@ pub(crate) fn api(backend: Backend) -> Api {
     Api::new("/api/deploys", PERMISSIONS)
         .route("/api/deploys", get(list))
         .route("/api/deploys/{name}", get(one))
+        .route("/api/deploys/{name}/build-output/{commit}", get(build_output))
         .route("/api/deploys/{name}/diff", post(diff))
         .route("/api/deploys/{name}/back/plan", post(plan_back))
         .route("/api/deploys/{name}/back", post(roll_back))
@@ -63,6 +64,15 @@ async fn one(
     let details = backend.deploys.details(name(&deploy)?).await?;
     permissions::may_view(&caller, &details.status.name, &permissions::READ_DEPLOYS)?;
     Ok(Json(details))
+}
+
+async fn build_output(
+    backend: State<Backend>,
+    Path((app, commit)): Path<(String, String)>,
+) -> Answered<Option<String>> {
+    let app = name(&app)?;
+    let found = backend.deploys.inspect(app.clone(), move |deploy| Ok(deploy.find(&commit)?.info.id.clone()));
+    Ok(Json(backend.deploys.build_output(&app, &found.await?).await?))
 }
 
 async fn diff(backend: State<Backend>, Path(deploy): Path<String>, body: Bytes) -> Answered<Diff> {

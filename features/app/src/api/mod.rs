@@ -21,6 +21,7 @@
 pub(crate) mod app_builds;
 pub mod apps;
 mod build_response;
+mod changes;
 mod commands;
 pub mod http;
 pub(crate) mod node_builds;

@@ -17,8 +17,8 @@ pub(super) fn of_apps(request: RequestLine<'_>) -> Asked<'_> {
         None => Asked::viewer_or(&APPLY),
         Some((
             app,
-            "missing" | "files" | "build" | "plan" | "releases" | "changes" | "variables" | "scale" | "restart"
-            | "visit",
+            "missing" | "files" | "build" | "plan" | "releases" | "changes" | "changes/plan" | "variables" | "scale"
+            | "restart" | "visit",
         )) => Asked::App { access: Access::Write, name: Some(app), otherwise: &APPLY },
         Some(_) => APPLY,
     }
@@ -29,6 +29,9 @@ pub(super) fn of_apps(request: RequestLine<'_>) -> Asked<'_> {
 pub(super) fn of_deploys(request: RequestLine<'_>) -> Asked<'_> {
     match (request.access(), app_and_verb(request)) {
         (Access::Read, None) => Asked::viewer_or(&READ_DEPLOYS),
+        (Access::Read, Some((app, verb))) if verb.starts_with("build-output/") => {
+            Asked::App { access: Access::Read, name: Some(app), otherwise: &READ_DEPLOYS }
+        }
         (Access::Write, Some((app, "back" | "back/plan" | "promote" | "abort" | "sync"))) => {
             Asked::App { access: Access::Write, name: Some(app), otherwise: &CHANGE_DEPLOYS }
         }

@@ -1,11 +1,11 @@
-//! Plans and queues a release: that of an upload, or an amendment. Both are checked before anything is stored.
+//! Plans and queues the release of an upload. It is checked before anything is stored.
 
 use super::http::Backend;
 use super::values::{NewValues, with_secrets};
 use crate::decide::spec_files::naming;
 use crate::requests::refusal;
 use crate::tasks::builder;
-use crate::wire::{Amended, Diff, NewChange, NewRelease, Queued};
+use crate::wire::{Diff, NewRelease, Queued};
 use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::{Extension, Json};
@@ -17,7 +17,7 @@ use regrow_api::mount::{name, read, usage};
 use regrow_api::wire::Refusal;
 use regrow_control::apply::Difference;
 use regrow_control::features::app::{
-    Deploy, DeployError, Operation, ReleaseError, ReleaseInputs, Upload, groups_without, variables,
+    Deploy, DeployError, ReleaseError, ReleaseInputs, Upload, groups_without, variables,
 };
 use regrow_control::reconcile::{Answer, Command};
 use regrow_model::app::{CommitId, CommitInfo, Release, SettingsChange};
@@ -31,18 +31,18 @@ const TEXT_MAX: usize = 200;
 /// The limit of an upload's project as JSON.
 const PROJECT_BYTES_MAX: usize = 16 << 10;
 
-type Changed<T> = Result<(Extension<CauseId>, Json<T>), Refusal>;
+pub(super) type Changed<T> = Result<(Extension<CauseId>, Json<T>), Refusal>;
 
 /// The effect of a release that would be accepted.
-struct ReleasePlan {
-    differences: Vec<Difference>,
+pub(super) struct ReleasePlan {
+    pub(super) differences: Vec<Difference>,
     variables: BTreeSet<String>,
-    unreached: BTreeSet<Name>,
+    pub(super) unreached: BTreeSet<Name>,
     commands: Vec<Name>,
 }
 
 /// Why a release has no plan.
-enum PlanError {
+pub(super) enum PlanError {
     /// No caller could make it.
     Invalid(ReleaseError),
     /// This caller may not make it.
@@ -100,52 +100,9 @@ pub(super) async fn release(
     let values = values.seal().await?;
     let folder = backend.deploys.folder_of_new(&app);
     let upload = Upload { info, folder, settings: release.settings, project: release.project, values };
-    let answer = backend.agent.command(by(&caller, Command::Upload(app, Box::new(upload)))).await?;
+    let answer = backend.agent.command(by(&caller, Command::Upload(app.clone(), Box::new(upload)))).await?;
+    backend.deploys.save_build_output(&app, &id, &release.build_output).await;
     Ok((Extension(answer.cause.clone()), Json(plan.queued(id, &answer))))
-}
-
-pub(super) async fn amend(
-    backend: State<Backend>,
-    Path(app): Path<String>,
-    caller: Extension<RequestContext>,
-    body: Bytes,
-) -> Changed<Amended> {
-    let app = name(&app)?;
-    let asked: NewChange = read(body)?;
-    let mut deployer = Deployer::of(&backend.agent, &caller, &app).await?;
-    let known = backend.deploys.inspect(app.clone(), |deploy| Ok((deploy.current_variables(), secrets_of(deploy))));
-    let (current, secrets) = known.await?;
-    // A variable such as `LD_PRELOAD` can send the app's secrets anywhere.
-    deployer.may_use(&secrets)?;
-    let mut change = SettingsChange {
-        reaches_databases: asked.databases,
-        added_domains: asked.add_domains,
-        removed_domains: asked.remove_domains,
-        databases: asked.change_databases,
-        ..SettingsChange::default()
-    };
-    let mut values = NewValues::new(&backend.agent, &app);
-    for (variable, text) in asked.variables {
-        let value = match text {
-            Some(text) => Some(values.variable(&variable, &text, &current).await?),
-            None => None,
-        };
-        change.variables.insert(variable, value);
-    }
-    deployer.add_own_secrets(values.names());
-    deployer.may_use(change.stored_secrets())?;
-    let plan = plan_amendment(&backend, deployer, app.clone(), change.clone(), values.names()).await?;
-    let id = CommitId::of_amendment(&change, &new_cause());
-    let info = CommitInfo {
-        id: id.clone(),
-        author: author(&asked.author, &caller),
-        subject: one_line(&subject_of(&change)),
-        upload: None,
-        change: Some(Box::new(change)),
-    };
-    let operation = Operation::Amend(info, values.seal().await?);
-    let answer = backend.agent.command(by(&caller, Command::App(app, Box::new(operation)))).await?;
-    Ok((Extension(answer.cause.clone()), Json(Amended { queued: plan.map(|plan| plan.queued(id, &answer)) })))
 }
 
 impl<'a> UploadRequest<'a> {
@@ -252,7 +209,7 @@ impl<E: Into<ReleaseError>> From<E> for PlanError {
 }
 
 impl ReleasePlan {
-    fn new(deploy: Deploy<'_>, release: &Release, differences: Vec<Difference>) -> ReleasePlan {
+    pub(super) fn new(deploy: Deploy<'_>, release: &Release, differences: Vec<Difference>) -> ReleasePlan {
         let variables = variables::changed(&deploy.current_variables(), &deploy.variables_in(release));
         let unreached = variables.iter().flat_map(|variable| groups_without(release, variable)).collect();
         let planned = differences.iter().map(|difference| &difference.object);
@@ -261,67 +218,24 @@ impl ReleasePlan {
         ReleasePlan { differences, variables, unreached, commands }
     }
 
-    fn queued(self, commit: CommitId, answer: &Answer) -> Queued {
+    pub(super) fn queued(self, commit: CommitId, answer: &Answer) -> Queued {
         let ReleasePlan { differences, variables, unreached, commands } = self;
         Queued { commit, differences, revision: answer.revision, at: Some(now()), variables, unreached, commands }
     }
 }
 
-/// `None`: the app has no release to amend.
-async fn plan_amendment(
-    backend: &Backend,
-    deployer: Deployer,
-    app: Name,
-    change: SettingsChange,
-    assumed: Vec<Name>,
-) -> Result<Option<ReleasePlan>, Refusal> {
-    let plan = backend.agent.dry_run(move |snapshot| -> Result<_, PlanError> {
-        let view = with_secrets(&snapshot.view, assumed);
-        let deploy = Deploy::of(&view, &app)?;
-        if deploy.state.current.is_none() {
-            deploy.check_amendment(&change, deploy.current())?;
-            return Ok(None);
-        }
-        let release = deploy.amended(&change)?;
-        deploy.check_amendment(&change, &release)?;
-        deployer.may_release(deploy, &release).map_err(PlanError::Forbidden)?;
-        Ok(Some(ReleasePlan::new(deploy, &release, deploy.preview(&release, now())?)))
-    });
-    plan.await?.map_err(|error| match error {
-        PlanError::Invalid(why) => AgentError::Refused(format!("{why}\n  nothing was changed")).into(),
-        PlanError::Forbidden(refusal) => refusal,
-    })
-}
-
-fn secrets_of(deploy: Deploy<'_>) -> BTreeSet<Name> {
+pub(super) fn secrets_of(deploy: Deploy<'_>) -> BTreeSet<Name> {
     deploy.secrets().into_iter().chain(deploy.settings().stored_secrets().cloned()).collect()
 }
 
-/// As `set API_KEY, unset DEBUG`.
-fn subject_of(change: &SettingsChange) -> String {
-    let variables = change.variables.iter().map(|(name, value)| match value {
-        Some(_) => format!("set {name}"),
-        None => format!("unset {name}"),
-    });
-    let added = change.added_domains.iter().map(|domain| format!("add {domain}"));
-    let removed = change.removed_domains.iter().map(|domain| format!("remove {domain}"));
-    let databases = change.databases.iter().map(|(name, change)| match change {
-        DatabaseChange::Declare(_) | DatabaseChange::Require(_) => format!("add the database {name}"),
-        DatabaseChange::Remove => format!("remove the database {name}"),
-        DatabaseChange::Rotate => format!("rotate the password of {name}"),
-        DatabaseChange::Install(_) => format!("update the programs of {name}"),
-    });
-    Vec::from_iter(variables.chain(added).chain(removed).chain(databases)).join(", ")
-}
-
-fn author(reported: &str, caller: &RequestContext) -> String {
+pub(super) fn author(reported: &str, caller: &RequestContext) -> String {
     if reported.is_empty() { caller.caller().name().to_string() } else { one_line(reported) }
 }
 
-fn one_line(text: &str) -> String {
+pub(super) fn one_line(text: &str) -> String {
     text.chars().filter(|c| !c.is_control()).take(TEXT_MAX).collect()
 }
 
-fn new_cause() -> CauseId {
+pub(super) fn new_cause() -> CauseId {
     CauseId::new(now(), regrow_sys::random::random())
 }

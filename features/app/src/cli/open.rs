@@ -4,10 +4,6 @@ use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, print, print_json};
 use regrow_control::status::Status;
 use regrow_model::Kind;
-use std::io::IsTerminal;
-use std::process::{Command, Stdio};
-
-const OPENER: &str = if cfg!(target_os = "macos") { "open" } else { "xdg-open" };
 
 /// Print the app's URL, and open it in the browser
 ///
@@ -44,12 +40,7 @@ impl Open {
         if self.json {
             return print_json(&serde_json::json!({"url": url}));
         }
-        if std::io::stdout().is_terminal() {
-            // On a machine without a browser, the printed URL is enough.
-            let started =
-                Command::new(OPENER).arg(url).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
-            tracing::debug!("running {OPENER} {url}: {started:?}");
-        }
+        regrow_client::browser::open(url);
         print(&format!("{url}\n"))
     }
 }

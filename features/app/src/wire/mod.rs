@@ -13,6 +13,9 @@ use regrow_model::{Digest, Domain, Name, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
+/// So much of the end of a build's output is kept with its release.
+pub const BUILD_OUTPUT_BYTES_MAX: usize = 32 << 10;
+
 /// Which commit is meant.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -142,6 +145,9 @@ pub struct NewRelease {
     /// The app gets a database of each of these engines, unless it has one.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub databases: Vec<Engine>,
+    /// The end of the output of its builds. Only for an agent with [`builds::BuilderFacts::keeps_output`].
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub build_output: String,
 }
 
 /// An upload that waits for its rollout.
@@ -184,6 +190,15 @@ pub struct NewChange {
     /// By the names of the databases in the app.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub change_databases: BTreeMap<Name, DatabaseChange>,
+}
+
+/// The effects that a [`NewChange`] would have.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct ChangePlan {
+    /// Object by object. It is empty before the app's first healthy release.
+    pub differences: Vec<Difference>,
+    /// The groups that would not get a changed variable: databases, and groups whose spec sets it.
+    pub unreached: BTreeSet<Name>,
 }
 
 /// The result of a [`NewChange`].

@@ -4,9 +4,10 @@ use super::diff::plain_lines;
 use super::hashes::KnownHashes;
 use super::ship::Shipment;
 use crate::client::compression::Compression;
-use crate::wire::NewRelease;
+use crate::decide::server_build::keep_tail;
 use crate::wire::builds::{BuildEvent, ImageOrder, PackedImage, Refresh};
 use crate::wire::builds::{BuildTarget, NewBuild};
+use crate::wire::{BUILD_OUTPUT_BYTES_MAX, NewRelease};
 use regrow_build::app::{ImageOptions, Slug, SlugFile};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, say};
@@ -17,6 +18,7 @@ use regrow_model::{Digest, Name};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
 
 /// The builds of one deploy.
 pub(super) struct Builds<'a> {
@@ -30,6 +32,8 @@ pub(super) struct Builds<'a> {
     pub(super) timeout: Span,
     /// The release to come, with its edition and its new variables.
     pub(super) release: NewRelease,
+    /// The end of the nodes' output so far.
+    pub(super) output: Mutex<String>,
 }
 
 impl Builds<'_> {
@@ -77,13 +81,20 @@ impl Builds<'_> {
         }
     }
 
+    pub(super) fn output(&self) -> String {
+        self.output.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
     async fn follow<T: Serialize + DeserializeOwned + Send + 'static>(
         &self,
         tree: Digest,
         target: BuildTarget,
     ) -> Result<T, Failure> {
         let request = NewBuild { release: NewRelease { tree, ..self.release.clone() }, target };
-        let show = |lines: String| say(plain_lines(lines.trim_end()));
+        let show = |lines: String| {
+            say(plain_lines(lines.trim_end()));
+            keep_tail(&mut self.output.lock().unwrap_or_else(PoisonError::into_inner), &lines, BUILD_OUTPUT_BYTES_MAX);
+        };
         let result = BuildEvent::follow(self.client, &format!("/api/apps/{}/build", self.app), &request, show).await;
         result.map_err(|failure| match failure.code {
             Code::Failed => Failure::failed(format!(

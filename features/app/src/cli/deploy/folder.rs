@@ -108,6 +108,7 @@ impl Folder {
             image_place: self.image_place(client, &folder, &running, edition).await?,
             timeout: folder.written_spec().map(|spec| spec.builder.clone()).unwrap_or_default().timeout,
             release: NewRelease { variables: variables.clone().unwrap_or_default(), ..release.clone() },
+            output: Default::default(),
         };
 
         if let Some(source) = folder.own_image(current)? {
@@ -165,6 +166,9 @@ impl Folder {
         }
         if running.edition.is_some_and(|has| has != edition) && !self.dry_run {
             self.edition.confirm_change(edition, &client.post(&format!("/api/apps/{app}/plan"), &release).await?)?;
+        }
+        if running.builder.is_some_and(|builder| builder.keeps_output) {
+            release.build_output = builds.output();
         }
         self.release(client, app, &release, &to_set).await
     }
@@ -236,6 +240,7 @@ impl Folder {
             project: None,
             pull: self.refresh.pull,
             databases: self.db.clone(),
+            build_output: String::new(),
         }
     }
 

@@ -63,12 +63,6 @@ impl BuildLog {
     }
 }
 
-/// Appends to a text of which only the end is kept.
-pub(super) fn keep_tail(tail: &mut String, text: &str, bytes_max: usize) {
-    tail.push_str(text);
-    tail.drain(..tail.ceil_char_boundary(tail.len().saturating_sub(bytes_max)));
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -25,17 +25,24 @@ pub use error::{FailedBuild, ServerBuildError};
 
 use crate::client::pipe::blocking;
 use crate::context::Context;
+use crate::decide::server_build::keep_tail;
+use crate::wire::BUILD_OUTPUT_BYTES_MAX;
 use log::BuildLog;
 use order::BuildOrder;
 use regrow_control::features::app::ReleaseInputs;
 use regrow_detect::BuildPlan;
-use regrow_model::app::Tree;
+use regrow_model::app::{CommitId, Tree};
 
 /// The end of a failed build's output that its verdict shows, bytes.
 const TAIL_BYTES_MAX: usize = 1_200;
 
 /// Builds the tree of a commit if it has a plan.
-pub async fn of_commit(context: &Context, inputs: &ReleaseInputs, tree: Tree) -> Result<Tree, FailedBuild> {
+pub async fn of_commit(
+    context: &Context,
+    inputs: &ReleaseInputs,
+    commit: &CommitId,
+    tree: Tree,
+) -> Result<Tree, FailedBuild> {
     if !tree.entries.contains_key(BuildPlan::FILE) {
         return Ok(tree);
     }
@@ -51,10 +58,13 @@ pub async fn of_commit(context: &Context, inputs: &ReleaseInputs, tree: Tree) ->
     let keeping = async {
         let mut tail = String::new();
         while let Some(text) = lines.recv().await {
-            log::keep_tail(&mut tail, &text, TAIL_BYTES_MAX);
+            keep_tail(&mut tail, &text, BUILD_OUTPUT_BYTES_MAX);
         }
         tail
     };
     let (built, output) = tokio::join!(building, keeping);
-    built.map_err(|error| FailedBuild { error: Box::new(error), output })
+    context.save_build_output(&inputs.app, commit, &output).await;
+    let mut tail = String::new();
+    keep_tail(&mut tail, &output, TAIL_BYTES_MAX);
+    built.map_err(|error| FailedBuild { error: Box::new(error), output: tail })
 }
