@@ -8,6 +8,7 @@ use crate::keys::{CA, Folder, NODE};
 use crate::store_target::near;
 use clap::Args;
 use regrow_model::Name;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 /// The agent that a command talks to, and the credentials for it.
@@ -47,10 +48,8 @@ impl Target {
 
     /// The socket of a worker gives no rights in the cluster. So a user with a token talks to its HTTPS listener.
     fn url_on_worker(&self, data: &Path) -> Option<String> {
-        let listeners: serde_json::Value =
-            serde_json::from_slice(&std::fs::read(data.join("doors.json")).ok()?).ok()?;
-        let address =
-            near(listeners["http"].as_str().filter(|_| listeners["worker"] == true && listeners["tls"] == true)?);
+        let is_worker = listeners(data)?["worker"] == true;
+        let address = https_listener(data).filter(|_| is_worker)?.to_string();
         let has_token = self.access.token_file.is_some() || crate::saved_login::token(&address).is_some();
         has_token.then(|| format!("https://{address}"))
     }
@@ -87,4 +86,14 @@ impl Target {
             "`regrow {command}` does not work through {place}\n  run it on a node; for this machine itself, write `regrow --context {LOCAL} {command} …`"
         )))
     }
+}
+
+/// The HTTP listener of the agent with this data folder, as seen from its machine. `None`: it has none, or no keys.
+pub fn https_listener(data: &Path) -> Option<SocketAddr> {
+    let listeners = listeners(data).filter(|listeners| listeners["tls"] == true)?;
+    near(listeners["http"].as_str()?).parse().ok()
+}
+
+fn listeners(data: &Path) -> Option<serde_json::Value> {
+    serde_json::from_slice(&std::fs::read(data.join("doors.json")).ok()?).ok()
 }

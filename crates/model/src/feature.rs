@@ -100,10 +100,12 @@ pub enum Feature {
     RouteOptions,
     /// `dns`, `health_path`, `floating` and `apps_domain` of the proxy.
     Steering,
+    /// `page` of a route.
+    PageRoute,
 }
 
 impl Feature {
-    const ALL: [Feature; 45] = [
+    const ALL: [Feature; 46] = [
         Feature::CheckHeaders,
         Feature::CheckUser,
         Feature::NodeGoal,
@@ -149,6 +151,7 @@ impl Feature {
         Feature::Databases,
         Feature::RouteOptions,
         Feature::Steering,
+        Feature::PageRoute,
     ];
 
     /// Its name in records and messages.
@@ -187,6 +190,7 @@ impl Feature {
             Feature::Databases => "databases",
             Feature::RouteOptions => "buffer, sticky, headers and more keys of routes",
             Feature::Steering => "proxy.dns, health_path, floating, apps_domain",
+            Feature::PageRoute => "proxy.page_domain",
             Feature::Decrypt => "deploy.decrypt",
             Feature::BudgetScope => "governor.budget.scope",
             Feature::CommitArchive => "commit archive",
@@ -247,6 +251,7 @@ impl Feature {
             | Feature::Databases
             | Feature::RouteOptions
             | Feature::Steering
+            | Feature::PageRoute
             | Feature::LogOptions
             | Feature::ContainerSettings
             | Feature::StoreReplace => node.features.contains(self.as_str()),
@@ -325,7 +330,8 @@ impl Feature {
     }
 
     fn of_route(route: &spec::Route) -> BTreeSet<Feature> {
-        [Feature::Routes].into_iter().chain(route.has_options().then_some(Feature::RouteOptions)).collect()
+        let optional = [route.has_options().then_some(Feature::RouteOptions), route.page.then_some(Feature::PageRoute)];
+        optional.into_iter().flatten().chain([Feature::Routes]).collect()
     }
 
     fn of_deploy(deploy: &desired::Deploy) -> BTreeSet<Feature> {

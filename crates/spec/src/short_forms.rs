@@ -1,4 +1,4 @@
-//! Writes out `check`, `primary` and `domain` of a group, `host` of a check, and a database's engine, so that no record has them.
+//! Writes out `check`, `primary` and `domain` of a group, `host` of a check, a database's engine and `proxy.page_domain`, so that no record has them.
 //!
 //! It works on the tree, in which values keep their places: an error in what they stand for points at the user's own line.
 
@@ -10,6 +10,9 @@ use regrow_model::Name;
 use regrow_model::spec::{CheckKind, Group, Https, Route, Spec, TimeLimit};
 use std::collections::{BTreeMap, BTreeSet};
 
+/// The route that `proxy.page_domain` stands for.
+const PAGE_ROUTE: &str = "regrow-page";
+
 /// Moves `check`, `primary` and `domain` of each group to a service and a route.
 pub(super) fn expand(root: &mut Node, wrong: &mut Wrongs) {
     expand_databases(root);
@@ -20,9 +23,21 @@ pub(super) fn expand(root: &mut Node, wrong: &mut Wrongs) {
             expand_group(group, &mut services, &mut routes, wrong);
         }
     }
+    expand_page_domain(root, &mut routes, wrong);
     members(root).into_iter().for_each(|sections| {
         sections.extend([&mut services, &mut routes].into_iter().filter_map(|it| it.member.take()))
     });
+}
+
+fn expand_page_domain(root: &mut Node, routes: &mut Section, wrong: &mut Wrongs) {
+    let proxy = members(root).into_iter().flatten().find(|section| section.key == "proxy");
+    let Some(domain) = proxy.and_then(|proxy| take(&mut proxy.node, "page_domain")) else { return };
+    let place = domain.key_place;
+    if !routes.add(PAGE_ROUTE, Member { key: "domain".to_owned(), ..domain }) {
+        let message = format!("the page's domain is given here and in `routes.{PAGE_ROUTE}`");
+        wrong.push(Wrong::new(place, message).path("proxy.page_domain").help("leave one of them out"));
+    }
+    routes.add(PAGE_ROUTE, member("page", scalar("true", Scalar::Flag(true), place)));
 }
 
 /// A single value is the engine.

@@ -2,6 +2,7 @@
 //! |---|---|
 //! | `GET /api/routes` | a list of [`RouteStatus`] |
 //! | `GET /api/routes/traffic`, `/api/routes/traffic/own` | the [`Traffic`] of all nodes, or of this one |
+//! | `POST /api/routes/history`, `/api/routes/history/own` of a [`HistoryRequest`] | the [`History`] of all nodes, or of this one |
 //! | `GET /api/routes/counters/{group}` | for the leader: this node's counters of a group's servers |
 //! | `GET /api/routes/authority` | the certificate of the authority for private names, as a string |
 //! | `POST /api/routes/retry` | the domains whose certificates or records in DNS are tried again now |
@@ -9,21 +10,28 @@
 use crate::decide::canary::Reading;
 use crate::decide::renewal;
 use crate::state::submit;
-use crate::wire::{AUTHORITY, COUNTERS, OWN_TRAFFIC, RETRY, ROUTES, TRAFFIC};
-use crate::{Proxy, Traffic};
+use crate::wire::{AUTHORITY, COUNTERS, HISTORY, OWN_HISTORY, OWN_TRAFFIC, RETRY, ROUTES, TRAFFIC};
+use crate::{History, HistoryRequest, Proxy, Traffic};
 use axum::Json;
+use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::routing::{get, post};
-use regrow_api::mount::{Api, Permission, not_found};
+use regrow_api::mount::{Api, Permission, not_found, read, usage};
 use regrow_api::wire::Refusal;
-use regrow_control::access::Asked;
+use regrow_control::access::{Access, Asked};
 use regrow_control::features::route::{self, Request, RouteStatus};
 use regrow_model::proxy::DnsName;
 use regrow_model::{Domain, Kind};
 use regrow_node::clock::now;
 use std::sync::Arc;
 
-const PERMISSIONS: &[Permission] = &[("/api/routes/*", |request| Asked::Objects(request.access(), Kind::Route))];
+const PERMISSIONS: &[Permission] = &[
+    ("/api/routes/*", |request| Asked::Objects(request.access(), Kind::Route)),
+    ("/api/routes/history/*", |_| Asked::Objects(Access::Read, Kind::Route)),
+];
+
+/// Each is a file to read on every node.
+const HISTORY_ROUTES_MAX: usize = 200;
 
 type Backend = State<Arc<Proxy>>;
 
@@ -32,6 +40,8 @@ pub(crate) fn api(proxy: Arc<Proxy>) -> Api {
         .route(ROUTES, get(routes))
         .route(TRAFFIC, get(traffic))
         .route(OWN_TRAFFIC, get(async |proxy: Backend| Json(proxy.own_traffic().await)))
+        .route(HISTORY, post(history))
+        .route(OWN_HISTORY, post(own_history))
         .route(&format!("{COUNTERS}/{{group}}"), get(counters))
         .route(AUTHORITY, get(authority))
         .route(RETRY, post(retry))
@@ -44,6 +54,22 @@ async fn routes(proxy: Backend) -> Result<Json<Vec<RouteStatus>>, Refusal> {
 
 async fn traffic(proxy: Backend) -> Result<Json<Traffic>, Refusal> {
     Ok(Json(proxy.traffic().await?))
+}
+
+async fn history(proxy: Backend, body: Bytes) -> Result<Json<History>, Refusal> {
+    Ok(Json(proxy.history(&history_request(body)?).await?))
+}
+
+async fn own_history(proxy: Backend, body: Bytes) -> Result<Json<History>, Refusal> {
+    Ok(Json(proxy.own_history(history_request(body)?).await?))
+}
+
+fn history_request(body: Bytes) -> Result<HistoryRequest, Refusal> {
+    let request: HistoryRequest = read(body)?;
+    if request.routes.len() > HISTORY_ROUTES_MAX {
+        return Err(usage(format!("ask for at most {HISTORY_ROUTES_MAX} routes at a time")));
+    }
+    Ok(request)
 }
 
 async fn counters(proxy: Backend, Path(group): Path<String>) -> Result<Json<Reading>, Refusal> {

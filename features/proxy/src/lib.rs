@@ -31,6 +31,7 @@ mod state;
 mod tasks;
 mod wire;
 
+pub use decide::history::{HISTORY_MINUTES, History, HistoryRequest, Window};
 pub use decide::traffic::{Counts, RECENT_MINUTES, RouteTraffic, Series, Traffic};
 #[cfg(feature = "agent")]
 pub use start::start;

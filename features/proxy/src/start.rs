@@ -23,6 +23,7 @@ pub fn start(agent: &Agent, routing: RoutingWatch) -> (Feature, Arc<Proxy>) {
             Task::new("proxy-reach", proxy.clone(), tasks::reach::run).every(idle),
             Task::new("proxy-report", proxy.clone(), tasks::report::run).every(idle).on_change(gap),
             Task::new("proxy-traffic", proxy.clone(), tasks::traffic::run).every(idle),
+            Task::new("proxy-history", proxy.clone(), tasks::history::clean_up).every(tasks::history::CLEANUP_PERIOD),
             Task::new("proxy-canaries", proxy.clone(), tasks::canaries::run)
                 .on_leader()
                 .on_change(tasks::canaries::PERIOD),

@@ -64,15 +64,19 @@ impl Status {
         self.pools.clear();
     }
 
-    fn health_of(&self, app: &DeployDetails) -> Overall {
-        let has_route = |state| self.routes.iter().any(|route| route.state == state);
+    /// The health of one app, by its own objects.
+    pub fn health_of(&self, app: &DeployDetails) -> Overall {
+        let owns = |kind, name: &Name| app.names(kind).any(|own| own == name);
+        let groups = || self.groups.iter().filter(|group| owns(Kind::Group, &group.name));
+        let mut templates = self.templates.iter().filter(|template| owns(Kind::Template, &template.name));
+        let has_route = |state| self.routes.iter().any(|route| route.state == state && owns(Kind::Route, &route.name));
         let is_deploying = app.status.state == Progress::Deploying;
-        let is_failing = self.groups.iter().any(|group| is_broken(group) || group.refused.is_some())
-            || self.templates.iter().any(|template| template.problem.is_some())
+        let is_failing = groups().any(|group| is_broken(group) || group.refused.is_some())
+            || templates.any(|template| template.problem.is_some())
             || has_route(RouteState::Failing);
         if is_failing || app.status.commit.is_none() && !is_deploying {
             Overall::Degraded
-        } else if is_deploying || has_route(RouteState::Starting) || !self.groups.iter().all(is_whole) {
+        } else if is_deploying || has_route(RouteState::Starting) || !groups().all(is_whole) {
             Overall::Changing
         } else {
             Overall::Healthy

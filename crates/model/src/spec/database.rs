@@ -170,7 +170,8 @@ impl Engine {
         Name::new(name).expect("both are names")
     }
 
-    fn versions(self) -> RangeInclusive<u32> {
+    /// The major versions that Regrow can install.
+    pub fn versions(self) -> RangeInclusive<u32> {
         match self {
             Engine::Postgres => 15..=17,
             Engine::Valkey => 9..=9,

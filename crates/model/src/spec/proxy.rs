@@ -14,6 +14,7 @@ use std::str::FromStr;
 /// The HAProxy that Regrow runs as soon as there is a route.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
+#[schemars(transform = add_short_forms)]
 pub struct Proxy {
     /// The port for HTTP. Default 80.
     #[schemars(range(min = 1))]
@@ -50,6 +51,15 @@ pub struct Proxy {
     /// Addresses that move to another node when theirs fails or is drained.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub floating: Option<FloatingAddresses>,
+}
+
+/// A file can have this key. Reading it turns it into a route.
+fn add_short_forms(schema: &mut schemars::Schema) {
+    let Some(keys) = schema.get_mut("properties") else { return };
+    keys["page_domain"] = serde_json::json!({
+        "description": "Serves the web page at this domain. Short for the route `regrow-page` with `page: true`.",
+        "$ref": "#/$defs/Domains"
+    });
 }
 
 impl Default for Proxy {

@@ -32,6 +32,9 @@ pub struct Route {
     /// Instead of `service`, redirects to this URL followed by the request's path and query.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub redirect: Option<RedirectUrl>,
+    /// Instead of `service`, serves Regrow's web page. Only in the cluster's spec, and the agents need keys.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub page: bool,
     /// The protocol of the service. Default `http`.
     pub protocol: RouteProtocol,
     /// Whether clients must use HTTPS. Default `required`. Addresses and `*` never have it.
@@ -101,6 +104,7 @@ impl Default for Route {
             port: None,
             service: None,
             redirect: None,
+            page: false,
             protocol: RouteProtocol::Http,
             https: Https::Required,
             certificate: None,

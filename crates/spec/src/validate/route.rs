@@ -39,6 +39,9 @@ const ONLY_FOR_HTTP: [&str; 20] = [
     "error_page",
 ];
 
+/// The keys that are about a service, or that would change the page's addresses.
+const NOT_FOR_PAGE: [&str; 8] = ["service", "redirect", "port", "path", "protocol", "buffer", "max_body", "sticky"];
+
 pub(super) fn check(spec: &Spec, root: &At<'_>, written: &Written<'_>, wrong: &mut Wrongs) {
     proxy(&spec.proxy, &root.get("proxy"), wrong);
     super::steering::check(spec, &root.get("proxy"), wrong);
@@ -47,7 +50,11 @@ pub(super) fn check(spec: &Spec, root: &At<'_>, written: &Written<'_>, wrong: &m
     for (name, route) in &spec.routes {
         let Some(at) = routes.get(name.as_str()) else { continue };
         entrance(route, at, wrong);
-        destination(route, at, written, wrong);
+        if route.page {
+            page(route, at, wrong);
+        } else {
+            destination(route, at, written, wrong);
+        }
         options(route, at, wrong);
         buffering(route, at, wrong);
         responses(route, at, wrong);
@@ -101,6 +108,17 @@ fn destination(route: &Route, at: &At<'_>, written: &Written<'_>, wrong: &mut Wr
             wrong.value(&at.get("service"), format!("`{name}` is a group, not a service"), help);
         }
         (Some(_), None) | (None, _) => {}
+    }
+}
+
+fn page(route: &Route, at: &At<'_>, wrong: &mut Wrongs) {
+    for key in NOT_FOR_PAGE.into_iter().filter(|key| at.get(key).is_written()) {
+        wrong.key(&at.get(key), format!("the route of the web page cannot have `{key}`"), "leave it out");
+    }
+    let is_secure = |domain: &Domain| domain.can_have_certificate() && !domain.is_wildcard();
+    if route.https != Https::Required || !route.domain.iter().all(is_secure) {
+        let help = "give it a name such as regrow.example.com, and leave `https` out";
+        wrong.value(&at.get("domain"), "the web page needs a domain of its own, with HTTPS", help);
     }
 }
 

@@ -1,5 +1,6 @@
 //! Requests, errors and latency of routes and their instances. HAProxy's own counters start again at each reload.
 
+use super::history::MINUTE_MS;
 use super::rotation::endpoint_of;
 use super::stat::{Stat, Subject};
 use regrow_model::{Name, Time};
@@ -11,7 +12,6 @@ use std::ops::AddAssign;
 pub const RECENT_MINUTES: u64 = 5;
 /// The minutes that are kept of a route.
 const KEPT_MINUTES: u64 = 60;
-const MINUTE_MS: u64 = 60_000;
 
 /// The traffic of one node, or the sum of all.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -130,7 +130,10 @@ impl Traffic {
 
 impl Recorder {
     /// Takes in a reading. The first one only sets the base, because the worker may have counted for days.
-    pub(crate) fn record(&mut self, worker: u32, stats: &[Stat], now: Time) {
+    ///
+    /// Returns the new traffic of each route that has some.
+    pub(crate) fn record(&mut self, worker: u32, stats: &[Stat], now: Time) -> BTreeMap<Name, Counts> {
+        let mut added = BTreeMap::new();
         let (last_worker, before) = (self.worker.replace(worker), std::mem::take(&mut self.counters));
         self.forget_old(stats, now);
         // The rows of a backend's servers come before its own.
@@ -161,10 +164,13 @@ impl Recorder {
                         (std::mem::take(&mut counted_twice), std::mem::take(&mut response_ms));
                     let (requests, errors) =
                         (requests.saturating_sub(twice.requests), errors.saturating_sub(twice.errors));
-                    route.all.count(Counts { requests, errors, response_ms }, stat.active.saturating_sub(waiting), now);
+                    let counts = Counts { requests, errors, response_ms };
+                    route.all.count(counts, stat.active.saturating_sub(waiting), now);
+                    added.extend((counts != Counts::default()).then(|| (name.clone(), counts)));
                 }
             }
         }
+        added
     }
 
     fn forget_old(&mut self, stats: &[Stat], now: Time) {

@@ -6,6 +6,7 @@ pub(crate) mod dns;
 pub(crate) mod endpoints;
 pub(crate) mod failover;
 pub(crate) mod floating;
+pub(crate) mod history;
 pub(crate) mod old_workers;
 pub(crate) mod reach;
 pub(crate) mod report;

@@ -1,12 +1,15 @@
 //! Reads HAProxy's counters, and sums up those of all nodes.
 
+use crate::client::history_files::HistoryFiles;
 use crate::wire::OWN_TRAFFIC;
 use crate::{Proxy, Traffic};
 use regrow_agent::{Ticker, other_agents};
 use regrow_api::AgentError;
 use regrow_client::connection::Client;
 use regrow_control::features::route::proxy_nodes;
+use regrow_model::{Name, View};
 use regrow_node::clock::now;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -24,16 +27,19 @@ pub(crate) async fn run(proxy: Arc<Proxy>, mut ticker: Ticker) {
 impl Proxy {
     /// The traffic of the whole cluster.
     pub async fn traffic(&self) -> Result<Traffic, AgentError> {
-        let urls = self.agent.inspect(|it| {
-            proxy_nodes(it.view()).map(|node| (node.clone(), other_agents::url(it.view(), node))).collect()
-        });
         let ask = async |_, client: Option<Client>| match client {
             Some(client) => client.get(OWN_TRAFFIC).await.map_err(other_agents::refused),
             None => Ok(self.own_traffic().await),
         };
         let mut sum = Traffic { at: now(), ..Traffic::default() };
-        sum.missing = self.agent.ask_nodes(urls.await?, ANSWER_MAX, ask, |traffic| sum.add(traffic)).await;
+        sum.missing = self.agent.ask_nodes(self.proxy_urls().await?, ANSWER_MAX, ask, |traffic| sum.add(traffic)).await;
         Ok(sum)
+    }
+
+    /// The URL of the agent beside each proxy, or why it has none.
+    pub(super) async fn proxy_urls(&self) -> Result<BTreeMap<Name, Result<String, String>>, AgentError> {
+        let urls = |view: &View| proxy_nodes(view).map(|node| (node.clone(), other_agents::url(view, node))).collect();
+        self.agent.inspect(move |reconciler| urls(reconciler.view())).await
     }
 
     /// The traffic of this node; as last read if HAProxy does not answer.
@@ -50,7 +56,12 @@ impl Proxy {
         let (worker, stats) = (sockets.worker().await?.pid, sockets.stats(None).await?);
         // Otherwise a reload came in between.
         if sockets.worker().await?.pid == worker {
-            recorder.record(worker, &stats, now());
+            let added = recorder.record(worker, &stats, now());
+            // The lock also keeps two writers out of one slot.
+            let write = move |files: HistoryFiles| {
+                added.into_iter().try_for_each(|(route, counts)| files.add(&route, counts, now()))
+            };
+            self.with_history(write).await.map_err(|error| error.to_string())?;
         }
         Ok(())
     }

@@ -7,7 +7,7 @@ use regrow_model::app::owner;
 use regrow_model::app::stays;
 use regrow_model::spec::{Proxy, Route, RouteMatch};
 use regrow_model::{Definition, Kind, Name, Ref, View};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) fn check_spec(view: &View, resolved: &Resolved) -> Result<(), RouteError> {
     let spec = &resolved.spec;
@@ -20,6 +20,9 @@ pub(crate) fn check_release(view: &View, deploy: &Name, release: &Release) -> Re
     let mut routes = kept(view, |owner| owner != Some(deploy));
     for (object, released) in &release.objects {
         if let Definition::Route(route) = &released.definition {
+            if route.page {
+                return Err(RouteError::PageInApp(object.name.clone()));
+            }
             routes.insert(&object.name, route);
         }
     }
@@ -32,6 +35,7 @@ fn kept(view: &View, is_kept: impl Fn(Option<&Name>) -> bool) -> BTreeMap<&Name,
 }
 
 fn check(proxy: &Proxy, routes: &BTreeMap<&Name, &Route>) -> Result<(), RouteError> {
+    check_page_domains(routes)?;
     let (mut claims, mut certificates) = (BTreeMap::new(), BTreeMap::new());
     for (&name, route) in routes {
         for claim in route.claims() {
@@ -47,6 +51,17 @@ fn check(proxy: &Proxy, routes: &BTreeMap<&Name, &Route>) -> Result<(), RouteErr
             if let Some((first, _)) = certificates.insert(domain, (name, own)).filter(|(_, other)| *other != own) {
                 return Err(RouteError::TwoCertificates(first.clone(), name.clone(), domain.clone()));
             }
+        }
+    }
+    Ok(())
+}
+
+/// A browser would send the cookie of a login to any path of the page's domain.
+fn check_page_domains(routes: &BTreeMap<&Name, &Route>) -> Result<(), RouteError> {
+    let of_page = BTreeSet::from_iter(routes.values().filter(|route| route.page).flat_map(|route| &route.domain));
+    for (&name, route) in routes.iter().filter(|(_, route)| !route.page) {
+        if let Some(domain) = route.domain.iter().find(|domain| of_page.contains(domain)) {
+            return Err(RouteError::DomainOfPage(name.clone(), domain.clone()));
         }
     }
     Ok(())

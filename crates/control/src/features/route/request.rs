@@ -32,6 +32,10 @@ pub enum RouteError {
     OwnPort(Name, RouteMatch),
     #[error("route/{0} and route/{1} name different certificates for {2}; keep one")]
     TwoCertificates(Name, Name, Domain),
+    #[error("route/{0} is for the web page, which only the cluster's spec may serve")]
+    PageInApp(Name),
+    #[error("route/{0} is for {1}, the domain of the web page; give it another domain")]
+    DomainOfPage(Name, Domain),
     #[error("another agent has changed the record meanwhile")]
     Raced,
 }

@@ -21,6 +21,9 @@ pub struct RouteStatus {
     pub service: Option<Name>,
     /// Where it redirects to.
     pub redirect: Option<String>,
+    /// It serves the web page.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub page: bool,
     /// The service's endpoints in rotation.
     pub endpoints: usize,
     /// Of its domains with HTTPS.
@@ -91,6 +94,7 @@ impl RouteStatus {
         match (&self.service, &self.redirect) {
             (Some(service), _) => format!("{service} ({} healthy)", self.endpoints),
             (None, Some(url)) => url.clone(),
+            (None, None) if self.page => "the web page".to_owned(),
             (None, None) => "-".to_owned(),
         }
     }
@@ -173,6 +177,7 @@ pub fn statuses(view: &View) -> Vec<RouteStatus> {
             urls: urls(&proxy, route),
             service: route.service.clone(),
             redirect: route.redirect.as_ref().map(ToString::to_string),
+            page: route.page,
             endpoints,
             certificates: route.secure_domains().map(|domain| certificate(view, &issuers, domain)).collect(),
             problems,

@@ -3,8 +3,8 @@
 use super::delivery::Detour;
 use super::refusal::{Moment, Refusal};
 use super::{
-    BackendId, Config, Files, ServedRoute, admission, buffering, delivery, frontend, milliseconds, responses, sticky,
-    wait_ms,
+    BackendId, Config, Files, ServedRoute, admission, buffering, delivery, frontend, milliseconds, page, responses,
+    sticky, wait_ms,
 };
 use crate::decide::rotation::{ServerOptions, Servers};
 use regrow_model::Name;
@@ -25,6 +25,9 @@ pub(super) fn of_route(out: &mut Files, config: &Config, name: &Name, route: &Se
     spec.haproxy.iter().for_each(|line| put!(out, "  {line}"));
     if let Some(url) = &spec.redirect {
         Refusal::redirect(out, "moved", url.as_str(), "TRUE").render(out, "TRUE", admission::moment(spec));
+    }
+    if let Some(agent) = &route.agent {
+        page::render(out, config, agent);
     }
     if spec.port.is_none() && spec.service.is_some() {
         let detours = delivery::detours(spec);

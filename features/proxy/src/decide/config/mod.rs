@@ -17,12 +17,14 @@ mod delivery;
 mod frontend;
 mod links;
 mod maps;
+mod page;
 mod refusal;
 mod responses;
 mod sticky;
 
 pub(crate) use links::Links;
 pub(crate) use maps::Map;
+pub(crate) use page::AgentListener;
 
 use super::backend_id::BackendId;
 use super::rotation::Servers;
@@ -107,6 +109,9 @@ pub(crate) struct ServedRoute {
     pub(crate) login: Option<String>,
     /// The listeners of a TCP route.
     pub(crate) listen: Vec<SocketAddr>,
+    /// The server of the web page's route.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) agent: Option<AgentListener>,
 }
 
 /// A rendered configuration.
@@ -216,6 +221,9 @@ impl Config {
         }
         frontend::http(&mut out, self);
         backend::unknown(&mut out);
+        if self.routes.values().any(|route| route.agent.is_some()) {
+            page::login_table(&mut out);
+        }
         for (name, route) in &self.routes {
             let servers =
                 route.spec.service.as_ref().map(|it| servers(&BackendId::Route(name.clone()), it)).unwrap_or_default();

@@ -1,9 +1,10 @@
 //! Finds the part of the spec that this node can serve.
 
 use crate::client::haproxy::{CheckError, Folder, ports};
-use crate::decide::config::{Config, ServedRoute};
+use crate::decide::config::{AgentListener, Config, ServedRoute};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use regrow_agent::Agent;
+use regrow_client::keys;
 use regrow_control::features::route;
 use regrow_model::proxy::ProxyState;
 use regrow_model::spec::{Password, Route};
@@ -115,5 +116,15 @@ async fn prepare(
         let credentials = BASE64_STANDARD.encode(format!("{user}:{}", agent.secret(secret).await?.expose()));
         login = Some(hex::encode(digest(&SHA256, credentials.as_bytes())));
     }
-    Ok(ServedRoute { spec: route.clone(), login, listen: route.port.map(listeners).transpose()?.unwrap_or_default() })
+    let listen = route.port.map(listeners).transpose()?.unwrap_or_default();
+    let agent = route.page.then(|| https_listener(agent)).transpose()?;
+    Ok(ServedRoute { spec: route.clone(), login, listen, agent })
+}
+
+/// An agent without keys asks for no login, so its page must not become public.
+fn https_listener(agent: &Agent) -> Result<AgentListener, String> {
+    let missing = "the web page needs an agent with keys and an HTTP listener: see `regrow init`, and --http";
+    let address = regrow_client::target::https_listener(&agent.data).ok_or(missing)?;
+    let authority = keys::Folder::of(&agent.data).read_if_there(keys::CA).map_err(|failure| failure.message)?;
+    Ok(AgentListener { address, authority: authority.ok_or(missing)? })
 }
