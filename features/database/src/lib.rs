@@ -19,6 +19,7 @@ mod decide;
 mod install;
 #[cfg(feature = "agent")]
 pub mod manager;
+pub mod operation;
 #[cfg(feature = "agent")]
 mod start;
 #[cfg(feature = "agent")]

@@ -11,13 +11,14 @@ use std::io;
 use std::time::Duration;
 use tokio::sync::mpsc;
 
-pub(crate) const SHELLS: &str = "/api/shells";
+/// The route, without the group.
+pub const SHELLS: &str = "/api/shells";
 
 /// Input that may be on its way. With this bound the agent can always read on, and sees a signal behind unread input.
-pub(crate) const WINDOW_BYTES: usize = 256 << 10;
+pub const WINDOW_BYTES: usize = 256 << 10;
 
 /// Most bytes of input or output in one frame.
-pub(crate) const DATA_BYTES_MAX: usize = 64 << 10;
+pub const DATA_BYTES_MAX: usize = 64 << 10;
 
 /// Largest content of any frame. The first one has the command and its variables.
 const CONTENT_BYTES_MAX: usize = 2 << 20;
@@ -31,20 +32,25 @@ const MESSAGE: u8 = 0;
 const DATA: u8 = 1;
 const STDERR: u8 = 2;
 
-pub(crate) enum Frame {
+/// One frame in either direction.
+pub enum Frame {
     /// As JSON.
     Message(Message),
     /// Standard input, or standard output.
     Data(Bytes),
+    /// Standard error.
     Stderr(Bytes),
 }
 
+/// A frame that is neither input nor output.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Message {
+pub enum Message {
     /// The client's first.
     Start(Box<Start>),
+    /// A signal, or a new size of the terminal.
     Control(Control),
+    /// The client sends no more input.
     EndOfInput,
     /// The command has read so many more bytes.
     Read(usize),
@@ -52,22 +58,25 @@ pub(crate) enum Message {
     Exited(u8),
     /// The same if there is none.
     Failed(String),
+    /// The sender is still there.
     Ping,
 }
 
+/// The command to start.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Start {
-    pub(crate) request: Request,
+pub struct Start {
+    /// Its program, variables and place.
+    pub request: Request,
     /// `None`: it gets pipes.
-    pub(crate) terminal: Option<TerminalSize>,
+    pub terminal: Option<TerminalSize>,
     /// Hide the group's secrets in its output.
-    pub(crate) mask: bool,
+    pub mask: bool,
     /// The node that another agent has chosen.
-    pub(crate) node: Option<Name>,
+    pub node: Option<Name>,
 }
 
 /// Reads frames from the parts of a body.
-pub(crate) struct Frames {
+pub struct Frames {
     parts: BoxStream<'static, io::Result<Bytes>>,
     buffer: BytesMut,
 }
@@ -84,12 +93,13 @@ impl Frame {
 }
 
 impl Frames {
-    pub(crate) fn new(parts: impl Stream<Item = io::Result<Bytes>> + Send + 'static) -> Frames {
+    /// A reader of these parts.
+    pub fn new(parts: impl Stream<Item = io::Result<Bytes>> + Send + 'static) -> Frames {
         Frames { parts: parts.boxed(), buffer: BytesMut::new() }
     }
 
     /// Errors: the other side has ended or is silent, or the bytes are no frame.
-    pub(crate) async fn next(&mut self) -> io::Result<Frame> {
+    pub async fn next(&mut self) -> io::Result<Frame> {
         loop {
             if let Some(frame) = self.decode()? {
                 return Ok(frame);
@@ -126,7 +136,7 @@ impl Frames {
 }
 
 /// A body, and the way to add frames to it. It has pings in the pauses, and ends when the last sender is dropped.
-pub(crate) fn body() -> (mpsc::Sender<Frame>, impl Stream<Item = io::Result<Bytes>> + Send) {
+pub fn body() -> (mpsc::Sender<Frame>, impl Stream<Item = io::Result<Bytes>> + Send) {
     let (sender, frames) = mpsc::channel(1);
     let parts = stream::unfold(frames, |mut frames: mpsc::Receiver<Frame>| async move {
         let frame = tokio::time::timeout(PING, frames.recv()).await.unwrap_or(Some(Frame::Message(Message::Ping)))?;

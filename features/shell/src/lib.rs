@@ -14,7 +14,7 @@
 mod api;
 /// `regrow shell`.
 pub mod cli;
-mod frame;
+pub mod frame;
 #[cfg(feature = "agent")]
 mod masking;
 #[cfg(feature = "agent")]

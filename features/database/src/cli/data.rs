@@ -3,6 +3,7 @@
 use super::selected::{ManagerCommand, SelectedDatabase};
 use super::{Consent, DatabaseChoice};
 use crate::decide::dump::SOURCE_VARIABLE;
+use crate::operation::Operation;
 use clap::Args;
 use regrow_backup::cli::parse_time;
 use regrow_client::clock::now;
@@ -140,7 +141,7 @@ pub(super) struct Prune {
 
 impl Shell {
     pub(super) async fn run(&self, database: SelectedDatabase<'_>) -> Result<(), Failure> {
-        let mut command = ManagerCommand { is_interactive: true, ..ManagerCommand::of(&["shell"]) };
+        let mut command = ManagerCommand { is_interactive: true, ..ManagerCommand::of(Operation::Shell) };
         command.arguments.extend(self.admin.then(|| "--admin".to_owned()));
         command.arguments.push("--".to_owned());
         command.arguments.extend(self.arguments.iter().cloned());
@@ -156,7 +157,7 @@ impl Export {
         if self.at.is_some() || !self.arguments.is_empty() {
             database.require_postgres()?;
         }
-        let mut command = ManagerCommand::of(&["export"]);
+        let mut command = ManagerCommand::of(Operation::Export);
         if let Some(at) = &self.at {
             command.arguments.extend(["--at".to_owned(), past_time(at)?.0.to_string()]);
         }
@@ -168,7 +169,7 @@ impl Export {
 
 impl Import {
     pub(super) async fn run(&self, database: SelectedDatabase<'_>) -> Result<(), Failure> {
-        let mut command = ManagerCommand::of(&["import"]);
+        let mut command = ManagerCommand::of(Operation::Import);
         if let Some(variable) = &self.from_env {
             let unset = |_| Failure::usage("--from-env needs the name of a variable that is set and exported");
             command.environment.insert(SOURCE_VARIABLE.to_owned(), std::env::var(variable).map_err(unset)?);
@@ -190,11 +191,11 @@ impl Restore {
     pub(super) async fn run(&self, database: SelectedDatabase<'_>) -> Result<(), Failure> {
         database.require_postgres()?;
         let (command, data) = match self.at.as_deref().map(past_time).transpose()? {
-            Some(at) => {
-                (ManagerCommand::of(&["restore", "--at", &at.0.to_string()]), format!("the data of {}", at.utc()))
+            Some(at) => (ManagerCommand::of(Operation::Restore(Some(at))), format!("the data of {}", at.utc())),
+            None if self.latest => {
+                (ManagerCommand::of(Operation::Restore(None)), "the newest data of its archive".to_owned())
             }
-            None if self.latest => (ManagerCommand::of(&["restore"]), "the newest data of its archive".to_owned()),
-            None => (ManagerCommand::of(&["empty"]), "an empty database".to_owned()),
+            None => (ManagerCommand::of(Operation::Empty), "an empty database".to_owned()),
         };
         let group = database.status.group.clone();
         self.consent.ask(&format!("This replaces all data of {group} with {data}. {WAY_BACK}"))?;
@@ -208,7 +209,7 @@ impl Undo {
         let group = database.status.group.clone();
         let loss = "The app will not see the commits since then.";
         self.consent.ask(&format!("This returns {group} to its data from before the last switch. {loss}"))?;
-        switch(database, ManagerCommand::of(&["undo"]), &format!("{group} serves its earlier data.")).await
+        switch(database, ManagerCommand::of(Operation::Undo), &format!("{group} serves its earlier data.")).await
     }
 }
 
@@ -217,7 +218,7 @@ impl Prune {
         database.require_postgres()?;
         let group = &database.status.group;
         self.consent.ask(&format!("This deletes the earlier data of {group}, so `regrow db undo` has no way back."))?;
-        database.run(ManagerCommand::of(&["prune"])).await?;
+        database.run(ManagerCommand::of(Operation::Prune)).await?;
         print(&format!("The nodes now delete the earlier data of {group}. Its backups stay.\n"))
     }
 }

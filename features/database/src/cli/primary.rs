@@ -2,6 +2,7 @@
 
 use super::selected::{ManagerCommand, SelectedDatabase};
 use super::{Consent, DatabaseChoice};
+use crate::operation::Operation;
 use clap::Args;
 use regrow_client::exit::Failure;
 use regrow_model::InstanceId;
@@ -50,7 +51,7 @@ impl Switchover {
         if !database.status.reachable.iter().any(is_replica) {
             return Err(Failure::usage(format!("{} has no replica that responds", old.group)));
         }
-        let mut command = ManagerCommand::of(&["switchover", "--from", &old.to_string()]);
+        let mut command = ManagerCommand::of(Operation::Switchover(old.clone()));
         match &self.to {
             Some(new) if is_replica(new) => command.arguments.extend(["--prefer".to_owned(), new.to_string()]),
             Some(new) => return Err(Failure::usage(format!("{new} is not a replica of {old} that responds"))),
@@ -67,7 +68,7 @@ impl Promote {
         let group = &database.status.group;
         let loss = "Commits that only the other instances have are lost for good.";
         self.consent.ask(&format!("This makes a replica of {group} its primary. {loss}"))?;
-        database.run(ManagerCommand::of(&["promote"])).await?;
+        database.run(ManagerCommand::of(Operation::Promote)).await?;
         database.wait_for(|status| status.primary.as_ref().is_some_and(|new| status.reachable.contains(new))).await
     }
 }

@@ -1,5 +1,6 @@
 //! The database that a command is for, and the manager that runs beside one of its instances.
 
+use crate::operation::Operation;
 use regrow_app::cli::change_settings;
 use regrow_app::wire::NewChange;
 use regrow_client::connection::Client;
@@ -7,9 +8,7 @@ use regrow_client::exit::{Code, Failure};
 use regrow_client::target::Target;
 use regrow_control::features::app::DeployDetails;
 use regrow_control::features::database::DatabaseStatus;
-use regrow_control::features::group::one_off::Request;
-use regrow_model::database::{DatabaseChange, MANAGER_COMMAND};
-use regrow_model::sandbox::MANAGER_PROGRAM;
+use regrow_model::database::DatabaseChange;
 use regrow_model::spec::Engine;
 use regrow_model::{InstanceId, Name};
 use regrow_shell::cli::run_in;
@@ -28,8 +27,9 @@ pub(super) struct SelectedDatabase<'a> {
 }
 
 /// One command of the manager.
-#[derive(Default)]
 pub(super) struct ManagerCommand {
+    pub(super) operation: Operation,
+    /// They follow those of the operation.
     pub(super) arguments: Vec<String>,
     pub(super) environment: BTreeMap<String, String>,
     /// It gets a terminal if there is one.
@@ -37,8 +37,8 @@ pub(super) struct ManagerCommand {
 }
 
 impl ManagerCommand {
-    pub(super) fn of(arguments: &[&str]) -> ManagerCommand {
-        ManagerCommand { arguments: arguments.iter().map(ToString::to_string).collect(), ..ManagerCommand::default() }
+    pub(super) fn of(operation: Operation) -> ManagerCommand {
+        ManagerCommand { operation, arguments: Vec::new(), environment: BTreeMap::new(), is_interactive: false }
     }
 }
 
@@ -75,13 +75,10 @@ impl<'a> SelectedDatabase<'a> {
     /// Returns the manager's exit code. It has printed the reason of a failure.
     pub(super) async fn exit_code_of(&self, command: ManagerCommand) -> Result<u8, Failure> {
         let status = &self.status;
-        let primary = status.primary.as_ref().filter(|primary| status.reachable.contains(primary));
         let unreachable = || Failure::new(Code::Unreachable, format!("no node of {} responds", status.group));
-        let instance = primary.or(status.reachable.first()).ok_or_else(unreachable)?;
-        let mut words = vec![MANAGER_PROGRAM.to_owned(), MANAGER_COMMAND.to_owned()];
-        words.extend(command.arguments);
-        let request =
-            Request { command: words, slot: Some(instance.slot), directory: None, environment: command.environment };
+        let mut request = command.operation.request(status).ok_or_else(unreachable)?;
+        request.command.extend(command.arguments);
+        request.environment = command.environment;
         run_in(self.target, &status.group, request, command.is_interactive).await
     }
 

@@ -1,5 +1,6 @@
 use super::selected::{ManagerCommand, SelectedDatabase};
 use super::{Consent, DatabaseChoice};
+use crate::operation::Operation;
 use clap::Args;
 use regrow_client::exit::{Failure, print, say};
 use regrow_model::database::{DatabaseChange, DatabaseOrigin};
@@ -51,7 +52,7 @@ impl Upgrade {
             database.change(DatabaseChange::Install(Some(version)), false).await?;
             database.wait_for(|_| true).await?;
         }
-        database.run(ManagerCommand::of(&["upgrade", "--to", &version.to_string()])).await?;
+        database.run(ManagerCommand::of(Operation::Upgrade(version))).await?;
         database.wait_for(|status| status.version == Some(version)).await?;
         if database.status.origin == DatabaseOrigin::Spec {
             say(format!("If the spec names the database's `version`, change it to {version} before the next deploy."));

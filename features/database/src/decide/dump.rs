@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 /// The variable with the URL of the server that `import` reads, so that its password is in no list of processes.
-pub(crate) const SOURCE_VARIABLE: &str = "REGROW_IMPORT_URL";
+pub const SOURCE_VARIABLE: &str = "REGROW_IMPORT_URL";
 
 /// The words after which a statement names roles, with the statements that have them.
 const ROLE_MARKS: [(&str, &str); 6] = [

@@ -94,8 +94,10 @@ impl LogArchive {
 }
 
 impl LogArchive {
+    /// Searches without checks of permissions.
+    ///
     /// Errors: `Usage`, a wrong query or time; `NotFound`, nothing has the name.
-    pub(crate) async fn search(&self, request: SearchRequest) -> Result<SearchResponse, AgentError> {
+    pub async fn search(&self, request: SearchRequest) -> Result<SearchResponse, AgentError> {
         self.search_nodes(request).await
     }
 
