@@ -56,6 +56,7 @@ common() {
     put 644 "$work/fish" "$1$2/share/fish/vendor_completions.d/regrow.fish"
     [ -z "${RELEASE_URL:-}" ] || echo "$RELEASE_URL" | put 644 /dev/stdin "$1$2/share/regrow/release"
     for page in "$work"/man/*; do put 644 "$page" "$1$2/share/man/man1/$(basename "$page")"; done
+    put 644 features/page/src/api/assets/xterm/LICENSE "$1$2/share/doc/regrow/LICENSE.xterm"
     for file in examples/web/regrow.yaml examples/web/server.py examples/template/*.*; do
         put 644 "$file" "$1$2/share/doc/regrow/$file"
     done

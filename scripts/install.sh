@@ -45,6 +45,7 @@ for_test() {
         "restic conda restic=0.18"
         "sops conda go-sops"
         "valkey-9 conda valkey-server=9"
+        "axe npm axe-core@4.14.1"
         # A certified OpenID provider.
         "oidc npm oidc-provider@8.8.1"
         # An emulator of AWS.

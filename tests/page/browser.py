@@ -6,66 +6,16 @@ import re
 import signal
 import subprocess
 import sys
-import time
 from pathlib import Path
 
+from chromium import REGROW, SCRIPT, assert_no_errors, browser, click, count, enter, regrow, sees, text, until
 from selenium import webdriver
-from selenium.common.exceptions import WebDriverException
-from selenium.webdriver.chrome.service import Service
-from selenium.webdriver.common.by import By
 
-URL, REGROW = os.environ["URL"], os.environ["REGROW"]
-SCRIPT = "<script id=injected>alert(1)</script>"
-
-
-def regrow(*words):
-    return subprocess.check_output([REGROW, *words], text=True).strip()
+URL = os.environ["URL"]
 
 
 def instances():
     return json.loads(regrow("status", "--json"))["groups"][0]["instances"]
-
-
-def until(what, look):
-    """Elements are replaced while the page is live, so a look that fails is repeated too."""
-    end, last = time.monotonic() + 60, None
-    while time.monotonic() < end:
-        try:
-            if found := look():
-                return found
-        except WebDriverException as error:
-            last = error.msg
-        time.sleep(0.1)
-    raise SystemExit(f"never: {what} ({last})\n{browser.current_url}\n{text('body')[:3000]}")
-
-
-def text(selector):
-    return browser.execute_script("return document.querySelector(arguments[0])?.innerText ?? ''", selector)
-
-
-def count(selector):
-    return len(browser.find_elements(By.CSS_SELECTOR, selector))
-
-
-def sees(words, selector="body"):
-    until(f"{words!r} in {selector}", lambda: words in text(selector))
-    assert count("#injected") == 0
-
-
-def click(label):
-    path = f"//*[self::a or self::button or self::summary][normalize-space()='{label}']"
-    until(f"a click on {label}", lambda: browser.find_element(By.XPATH, path).click() or True)
-
-
-def enter(name, keys):
-    def attempt():
-        field = browser.find_element(By.NAME, name)
-        field.click()
-        field.clear()
-        field.send_keys(keys)
-        return True
-
-    until(f"the field {name}", attempt)
 
 
 def operator():
@@ -79,8 +29,7 @@ def operator():
     click("Log out")
     enter("token", regrow("token", "create", "wall", "--role", "reader") + "\n")
     reader()
-    errors = [entry for entry in browser.get_log("browser") if entry["source"] in ("javascript", "security") and entry["level"] == "SEVERE"]
-    assert not errors, errors
+    assert_no_errors()
 
 
 def roll_out_and_failures():
@@ -191,10 +140,4 @@ def single_sign_on():
     assert [subprocess.call([*remote, *words.split()]) for words in ("status", "pause why", "logout", "status")] == [0, 3, 0, 3]
 
 
-options = webdriver.ChromeOptions()
-options.accept_insecure_certs = True
-for flag in ["--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--no-proxy-server", "--window-size=1400,1000",
-             "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost"]:
-    options.add_argument(flag)
-with webdriver.Chrome(service=Service("/usr/bin/chromedriver"), options=options) as browser:
-    {"operator": operator, "single_sign_on": single_sign_on}[sys.argv[1]]()
+{"operator": operator, "single_sign_on": single_sign_on}[sys.argv[1]]()

@@ -1,5 +1,6 @@
 //! The web page, logins, limits and scripts, at a real agent: with Chromium, curl, OpenLDAP and an OpenID provider.
 
+mod app;
 mod browser;
 mod ldap;
 mod narrowed;

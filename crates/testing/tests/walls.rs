@@ -25,7 +25,7 @@ const FEATURE_EDGES: [(&str, &[&str]); 9] = [
     ("git", &["app"]),
     ("jobs", &["hosts", "logs"]),
     ("notify", &["jobs"]),
-    ("page", &["access", "jobs", "logs", "proxy"]),
+    ("page", &["access", "app", "backup", "database", "jobs", "logs", "proxy", "shell"]),
     ("proxy", &["network"]),
 ];
 

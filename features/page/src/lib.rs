@@ -1,143 +1,17 @@
-//! The web page and its data. All open pages share one snapshot, and none waits long for the store or for other nodes.
+//! The web page, the tunnel of `regrow ui`, and scripts that answer as pages.
 
+#[cfg(feature = "agent")]
 pub mod api;
+pub mod cli;
+#[cfg(feature = "agent")]
+mod dashboard;
+#[cfg(feature = "agent")]
 mod output;
+mod random;
+#[cfg(feature = "agent")]
 pub mod scripts;
+#[cfg(feature = "agent")]
+mod start;
 
-use api::{LogSource, Snapshot};
-use regrow_access::api::login::LimitedLogins;
-use regrow_agent::task::spawn;
-use regrow_agent::{Agent, Feature};
-use regrow_api::wire::UsageQuery;
-use regrow_api::{AgentError, Lines};
-use regrow_control::explain::{Explanation, explain};
-use regrow_control::features::job::order::{self, RunRequest};
-use regrow_control::reconcile::Command;
-use regrow_control::status::usage::Usage;
-use regrow_jobs::JobsApi;
-use regrow_jobs::api::Jobs;
-use regrow_jobs::wire::RunsQuery;
-use regrow_logs::tasks::LogArchive;
-use regrow_model::{Name, Plan, Ref};
-use regrow_node::clock::now;
-use std::sync::Arc;
-use std::time::Duration;
-use tokio::sync::{Mutex, watch};
-use tokio::time::{Instant, timeout};
-
-/// A snapshot is used for at least so long.
-const KEPT_MIN: Duration = Duration::from_secs(1);
-/// And for at most so long while the store has no change.
-const KEPT_MAX: Duration = Duration::from_secs(5);
-/// Time between two questions to all nodes, while a page is open.
-const USAGE_EVERY: Duration = Duration::from_secs(30);
-/// Longest wait for the store.
-const STORE_WAIT_MAX: Duration = Duration::from_millis(500);
-/// Runs in a snapshot.
-const RUNS: usize = 6;
-
-/// The page's backend.
-pub struct DashboardApi {
-    agent: Agent,
-    jobs: Arc<dyn Jobs>,
-    usage: watch::Sender<Arc<Usage>>,
-    cache: Mutex<Option<Cached>>,
-}
-
-struct Cached {
-    snapshot: Arc<Snapshot>,
-    taken: Instant,
-    checked: Instant,
-    usage_asked: Instant,
-}
-
-/// Starts the web page, and the scripts that answer as pages.
-pub fn start(agent: &Agent, logins: Arc<LimitedLogins>, logs: LogArchive, proxy: Arc<regrow_proxy::Proxy>) -> Feature {
-    let (jobs, scripts) =
-        (Arc::new(JobsApi::new(agent.clone())), Arc::new(scripts::runner::ScriptRunner(agent.clone())));
-    let dashboard = Arc::new(DashboardApi::new(agent.clone(), jobs.clone()));
-    let (agent, logs, streams) = (agent.clone(), logs, Default::default());
-    let pages = api::Pages { dashboard, agent, jobs, scripts: scripts.clone(), logins, logs, proxy, streams };
-    let apis = api::apis(pages).into_iter().chain([scripts::api(scripts)]).collect();
-    Feature { apis, ..Feature::default() }
-}
-
-impl DashboardApi {
-    pub(crate) fn new(agent: Agent, jobs: Arc<dyn Jobs>) -> DashboardApi {
-        DashboardApi { agent, jobs, usage: Default::default(), cache: Mutex::default() }
-    }
-
-    async fn is_current(&self, cached: &mut Cached) -> Result<bool, AgentError> {
-        if cached.checked.elapsed() < KEPT_MIN {
-            return Ok(true);
-        }
-        let is_current = cached.taken.elapsed() < KEPT_MAX
-            && cached.snapshot.status.revision == self.agent.inspect(|it| it.view().revision).await?
-            && Arc::ptr_eq(&cached.snapshot.usage, &self.usage.borrow());
-        if is_current {
-            cached.checked = Instant::now();
-        }
-        Ok(is_current)
-    }
-
-    async fn take_snapshot(&self) -> Result<Snapshot, AgentError> {
-        let status = self.agent.status().await?;
-        let runs =
-            timeout(STORE_WAIT_MAX, self.jobs.runs(RunsQuery { ended: false, limit: RUNS, ..RunsQuery::default() }));
-        let runs = if status.store_outage.is_none() { runs.await.ok().and_then(Result::ok) } else { None };
-        let events = self.agent.known_events().await?;
-        let (usage, history) = (self.usage.borrow().clone(), self.agent.samples.all());
-        Ok(Snapshot { status, events, usage, history, runs: runs.unwrap_or_default() })
-    }
-
-    /// The answer comes with a later snapshot.
-    fn ask_for_usage(&self) -> Instant {
-        let (agent, usage) = (self.agent.clone(), self.usage.clone());
-        spawn(
-            async move { usage.send_replace(Arc::new(agent.usage(UsageQuery::default()).await.unwrap_or_default())) },
-        );
-        Instant::now()
-    }
-}
-
-impl DashboardApi {
-    /// The cluster now. All pages get the same `Arc` until something may have changed.
-    pub(crate) async fn snapshot(&self) -> Result<Arc<Snapshot>, AgentError> {
-        let mut cache = self.cache.lock().await;
-        if let Some(cached) = &mut *cache
-            && self.is_current(cached).await?
-        {
-            return Ok(cached.snapshot.clone());
-        }
-        let (snapshot, taken) = (Arc::new(self.take_snapshot().await?), Instant::now());
-        let asked = cache.as_ref().map(|cached| cached.usage_asked).filter(|asked| asked.elapsed() < USAGE_EVERY);
-        let usage_asked = asked.unwrap_or_else(|| self.ask_for_usage());
-        *cache = Some(Cached { snapshot: snapshot.clone(), taken, checked: taken, usage_asked });
-        Ok(snapshot)
-    }
-
-    /// Why an object is as it is. It does not wait for the store.
-    pub(crate) async fn explain(&self, object: Ref) -> Result<Explanation, AgentError> {
-        self.agent.report(move |it| explain(&it.view, &it.all_held(now()), &object, now())).await
-    }
-
-    /// The plan of the first steps that would follow a command.
-    pub(crate) async fn preview(&self, command: Command) -> Result<Plan, AgentError> {
-        self.agent.check_store()?;
-        self.agent
-            .dry_run(move |it| it.of_command(&command, now()))
-            .await?
-            .map_err(|it| regrow_agent::agent::order(&it))
-    }
-
-    /// Whether a run would be accepted.
-    pub(crate) async fn check_run(&self, job: Name, request: RunRequest) -> Result<(), AgentError> {
-        let order = self.agent.inspect(move |it| order::order(it.view(), &job, &request, "", now())).await?;
-        order.map(drop).map_err(|error| AgentError::Usage(error.to_string()))
-    }
-
-    /// Output as text, without line ends: some of the past, then what follows.
-    pub(crate) async fn output(&self, of: LogSource) -> Result<Lines, AgentError> {
-        Ok(output::follow(self.agent.clone(), self.jobs.clone(), of))
-    }
-}
+#[cfg(feature = "agent")]
+pub use start::start;

@@ -2,8 +2,10 @@
 
 mod failover;
 mod multiplexing;
+mod relay;
 mod tunnel;
 
+pub use relay::Relay;
 pub use tunnel::PROXY_READY;
 
 use crate::context::Context;
@@ -376,11 +378,8 @@ impl Client {
         };
         let mut request =
             Request::builder().method(method).uri(path).header("host", host).header("content-type", body.content_type);
-        if let Client::Tcp { token: Some(token), .. } = self {
-            let mut value = HeaderValue::try_from(format!("Bearer {}", token.expose()))
-                .map_err(|_| Failure::usage("--token-file: the token has characters that are not allowed"))?;
-            value.set_sensitive(true);
-            request = request.header("authorization", value);
+        if let Some(authorization) = self.authorization()? {
+            request = request.header("authorization", authorization);
         }
         if let Client::Tcp { of_agent: true, .. } = self {
             request = request.header(AGENT_TO_AGENT, "1");
@@ -401,6 +400,14 @@ impl Client {
         drop(sender);
         let why = task.await.ok().and_then(Result::err).unwrap_or(refused);
         Err(self.broken(&why))
+    }
+
+    fn authorization(&self) -> Result<Option<HeaderValue>, Failure> {
+        let Client::Tcp { token: Some(token), .. } = self else { return Ok(None) };
+        let mut value = HeaderValue::try_from(format!("Bearer {}", token.expose()))
+            .map_err(|_| Failure::usage("--token-file: the token has characters that are not allowed"))?;
+        value.set_sensitive(true);
+        Ok(Some(value))
     }
 
     fn place(&self) -> String {

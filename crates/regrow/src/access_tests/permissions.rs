@@ -129,7 +129,7 @@ async fn rights_are_checked_before_the_body() {
     let origin = Origin::Tcp { remote: SocketAddr::from(([10, 0, 0, 9], 4242)), tls: true, user: None };
     let mut refused = 0;
     // A signature covers the body, and a form or a login has its credentials there.
-    let needs_body = |path: &str| ["hooks/", "/chat/", "/ui/change", "/login"].iter().any(|part| path.contains(part));
+    let needs_body = |path: &str| ["hooks/", "/chat/", "/change", "/login"].iter().any(|part| path.contains(part));
     for path in paths.iter().filter(|path| !needs_body(path)) {
         let parts = path.split('/').map(|part| if part.starts_with('{') { "a" } else { part });
         let path = parts.collect::<Vec<_>>().join("/");

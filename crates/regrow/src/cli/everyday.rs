@@ -27,6 +27,7 @@ pub(super) enum Command {
         #[command(flatten)]
         backup: regrow_backup::cli::Backup,
     },
+    Ui(regrow_page::cli::Ui),
     Cluster(regrow_cluster::cli::Cluster),
     Db(regrow_database::cli::Db),
     Route(regrow_proxy::cli::Route),
@@ -73,6 +74,7 @@ impl Command {
                 };
                 backup.run(target, chosen).await
             }
+            Command::Ui(command) => command.run(target).await,
             Command::Cluster(command) => command.run(target).await,
             Command::Db(command) => command.run(target).await,
             Command::Proxy(command) => command.run(target).await,

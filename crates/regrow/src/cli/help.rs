@@ -4,8 +4,8 @@ use clap::Command;
 use std::fmt::Write;
 
 /// The commands that `regrow --help` describes, in this order.
-const FOR_APPS: [&str; 11] =
-    ["deploy", "status", "logs", "env", "scale", "restart", "rollback", "shell", "domain", "open", "app"];
+const FOR_APPS: [&str; 12] =
+    ["deploy", "status", "logs", "env", "scale", "restart", "rollback", "shell", "domain", "open", "ui", "app"];
 const FOR_CLUSTERS: [&str; 5] = ["cluster", "up", "apply", "explain", "doctor"];
 
 /// The width of the list of nouns.

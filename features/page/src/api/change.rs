@@ -1,9 +1,9 @@
 //! Buttons: `GET /ui/change?do=…` shows the plan and the command that does the same, and a `POST` carries it out.
 
-use super::layout::{self, Content, Refresh};
+use super::Pages;
+use super::layout::{self, Content};
 use super::viewer::{Fields, Viewer};
 use super::widgets::{self, card, link, url};
-use super::{Pages, refused};
 use axum::body::Bytes;
 use axum::extract::State;
 use axum::response::{IntoResponse, Redirect, Response};
@@ -86,7 +86,7 @@ const BUTTONS: [Button; 17] = [
         effect: "The run is stopped. What it has done so far stays." },
     Button { verb: Verb::Retry, key: "retry", label: "Retry run", kind: Kind::Job, command: "job retry",
         effect: "A new run is queued with the same parameters." },
-    Button { verb: Verb::GoBack, key: "back", label: "Go back", kind: Kind::Deploy, command: "deploy back",
+    Button { verb: Verb::GoBack, key: "back", label: "Roll back", kind: Kind::Deploy, command: "deploy back",
         effect: "An earlier release is rolled out, without its release command. Data stays as it is. A deploy from git is paused." },
     Button { verb: Verb::RetryRelease, key: "retry-release", label: "Retry", kind: Kind::Deploy, command: "deploy retry",
         effect: "The newest release is tried again, with its release command." },
@@ -141,7 +141,7 @@ pub(super) fn form(viewer: &Viewer, verb: Verb, name: &str, fields: Markup) -> M
 
 pub(super) async fn plan(pages: State<Arc<Pages>>, viewer: Viewer) -> Response {
     let content = async { Change::read(&viewer)?.plan(&pages, &viewer).await }.await;
-    respond(&pages, &viewer, content).await
+    layout::static_page(&pages, &viewer, content).await
 }
 
 pub(super) async fn carry_out(pages: State<Arc<Pages>>, viewer: Viewer, body: Bytes) -> Response {
@@ -157,7 +157,7 @@ pub(super) async fn carry_out(pages: State<Arc<Pages>>, viewer: Viewer, body: By
         }
         Err((outcome, refusal)) => {
             viewer.context.record("POST", target, outcome);
-            respond(&pages, &viewer, Err(refusal)).await
+            layout::static_page(&pages, &viewer, Err(refusal)).await
         }
     }
 }
@@ -331,14 +331,6 @@ async fn parameters(pages: &Pages, job: &Name, request: &RunRequest) -> Result<V
 
 fn allowed(viewer: &Viewer, verb: Verb) -> Option<&'static Button> {
     BUTTONS.iter().find(|button| button.verb == verb && viewer.changes(button.kind))
-}
-
-async fn respond(pages: &Pages, viewer: &Viewer, content: Result<Content, Refusal>) -> Response {
-    let content = Content { refresh: Refresh::Never, ..content.unwrap_or_else(|refusal| Content::refusal(&refusal)) };
-    match pages.dashboard.snapshot().await {
-        Ok(snapshot) => layout::page(viewer, &snapshot.status, &content),
-        Err(error) => refused(&viewer.uri, error.into()),
-    }
 }
 
 fn drained(effect: Effect) -> &'static str {

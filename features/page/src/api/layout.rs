@@ -1,8 +1,8 @@
 //! The frame around every page.
 
-use super::LogSource;
 use super::viewer::Viewer;
 use super::widgets::{Tone, badge, sentence};
+use super::{LogSource, Pages, refused};
 use axum::http::{StatusCode, header};
 use axum::response::{Html, IntoResponse, Response};
 use maud::{DOCTYPE, Markup, html};
@@ -15,11 +15,12 @@ use std::sync::LazyLock;
 
 pub(super) const STYLE: &str = include_str!("assets/page.css");
 pub(super) const SCRIPT: &str = include_str!("assets/page.js");
+pub(super) const TERMINAL_SCRIPT: &str = include_str!("assets/terminal.js");
 /// Changes with them, so that browsers load them again after an upgrade.
 pub(super) static ASSETS: LazyLock<String> =
-    LazyLock::new(|| Digest::of([STYLE.as_bytes(), SCRIPT.as_bytes()]).short());
+    LazyLock::new(|| Digest::of([STYLE, SCRIPT, TERMINAL_SCRIPT].map(str::as_bytes)).short());
 
-const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
+pub(super) const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
                       form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 
 /// The rendered content of a view. Each section is replaced as a whole when it changes.
@@ -70,7 +71,7 @@ pub(super) fn page(viewer: &Viewer, status: &Status, content: &Content) -> Respo
         header {
             a.brand href="/" { img src="/ui/assets/icon.svg" alt=""; (cluster) }
             div data-section role="status" { (health(viewer, status)) }
-            nav {
+            nav aria-label="Cluster" {
                 @for (path, name) in tabs(viewer) {
                     a href=(path) aria-current=[(viewer.uri.path() == path).then_some("page")] { (name) }
                 }
@@ -92,7 +93,7 @@ pub(super) fn page(viewer: &Viewer, status: &Status, content: &Content) -> Respo
             div {
                 (sections(&content.main))
                 @if let Some(log) = &content.log {
-                    section.card { h2 { "Output" span { "the latest lines" @if let Some(url) = search_url(log) { a href=(url) { "Search" } } } } pre #log tabindex="0" {} }
+                    section.card { h2 { (log_title(log)) span { "the latest lines" @if let Some(url) = search_url(log) { a href=(url) { "Search" } } } } pre #log tabindex="0" role="log" aria-live="off" aria-label=(log_title(log)) {} }
                 }
             }
             @if !content.side.is_empty() { aside { (sections(&content.side)) } }
@@ -102,11 +103,21 @@ pub(super) fn page(viewer: &Viewer, status: &Status, content: &Content) -> Respo
     document(content.status, &format!("{} · {cluster}", content.title), body)
 }
 
+/// A page that is not updated, or the reason why there is none.
+pub(super) async fn static_page(pages: &Pages, viewer: &Viewer, content: Result<Content, Refusal>) -> Response {
+    let content = Content { refresh: Refresh::Never, ..content.unwrap_or_else(|refusal| Content::refusal(&refusal)) };
+    match pages.dashboard.snapshot().await {
+        Ok(snapshot) => page(viewer, &snapshot.status, &content),
+        Err(error) => refused(&viewer.uri, error.into()),
+    }
+}
+
 /// The pages that a viewer may open, with their names.
 pub(super) fn tabs(viewer: &Viewer) -> impl Iterator<Item = (&'static str, &'static str)> {
-    let sees_cluster = viewer.require(Asked::Overview(Kind::Cluster)).is_ok();
+    let sees_cluster = viewer.sees_cluster();
     let tabs = [
         ("/", "Overview", sees_cluster),
+        ("/ui/apps", "Apps", !viewer.context.caller().apps().is_empty()),
         ("/ui/routes", "Routes", sees_cluster),
         ("/ui/services", "Services", sees_cluster || viewer.reads_some(Kind::Service)),
         ("/ui/nodes", "Nodes", sees_cluster),
@@ -120,7 +131,7 @@ pub(super) fn tabs(viewer: &Viewer) -> impl Iterator<Item = (&'static str, &'sta
 /// The first section of every page.
 pub(super) fn health(viewer: &Viewer, status: &Status) -> Markup {
     match status.health {
-        _ if viewer.require(Asked::Overview(Kind::Cluster)).is_err() => html! {},
+        _ if !viewer.sees_cluster() => html! {},
         _ if status.store_outage.is_some() => badge(Tone::Bad, "store unreachable"),
         Overall::Degraded => badge(Tone::Bad, "degraded"),
         _ if status.paused.is_some() => badge(Tone::Warning, "paused"),
@@ -155,10 +166,14 @@ pub(super) fn document(status: StatusCode, title: &str, body: Markup) -> Respons
     (status, headers, Html(document.into_string())).into_response()
 }
 
+fn log_title(log: &LogSource) -> &'static str {
+    if matches!(log, LogSource::Requests(_)) { "Requests" } else { "Output" }
+}
+
 fn search_url(log: &LogSource) -> Option<String> {
     match log {
         LogSource::Instances(OutputOf::Group(name)) => Some(format!("/ui/logs?name={name}")),
         LogSource::Instances(OutputOf::Instance(id)) => Some(format!("/ui/logs?name={id}")),
-        LogSource::Run(_) => None,
+        LogSource::Run(_) | LogSource::Search(_) | LogSource::Requests(_) => None,
     }
 }

@@ -18,6 +18,10 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
+/// The last one is for nginx.
+pub(super) const STREAM_HEADERS: [(&str, &str); 3] =
+    [("content-type", "text/event-stream"), ("cache-control", "no-store"), ("x-accel-buffering", "no")];
+
 const EVERY: Duration = Duration::from_secs(1);
 /// Most open pages.
 const STREAMS_MAX: usize = 1_024;
@@ -66,9 +70,7 @@ pub(super) fn stream(pages: Arc<Pages>, viewer: Viewer) -> Result<impl IntoRespo
     let shared = pages.streams.join(&viewer)?;
     let follower = Follower { pages, viewer, shared, sent: None, output: None };
     let events = stream::unfold(follower, async |mut follower| Some((stream::iter(follower.next().await?), follower)));
-    // The last header is for nginx.
-    let headers = [("content-type", "text/event-stream"), ("cache-control", "no-store"), ("x-accel-buffering", "no")];
-    Ok((headers, Body::from_stream(events.flatten().map(Ok::<_, Infallible>))))
+    Ok((STREAM_HEADERS, Body::from_stream(events.flatten().map(Ok::<_, Infallible>))))
 }
 
 impl Streams {
@@ -100,10 +102,8 @@ impl Follower {
         }
         events.extend((!lines.is_empty()).then(|| event(&Update::Lines(lines))));
         if let (None, Some(source)) = (before, &rendered.log) {
-            match self.pages.dashboard.output(source.clone()).await {
-                Ok(output) => self.output = Some(output),
-                Err(error) => events.push(event(&Update::Lines([format!("regrow: {error}")].into()))),
-            }
+            let caller = self.viewer.context.caller().clone();
+            self.output = Some(crate::output::follow(self.pages.clone(), caller, source.clone()));
         }
         Some(events)
     }

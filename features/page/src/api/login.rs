@@ -2,8 +2,9 @@
 
 use super::Pages;
 use super::layout::{Content, document};
-use super::viewer::{Fields, Viewer, derived, random};
+use super::viewer::{Fields, Viewer, derived};
 use super::widgets::{sentence, url};
+use crate::random::random;
 use axum::Extension;
 use axum::body::Bytes;
 use axum::extract::State;

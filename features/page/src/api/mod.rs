@@ -2,7 +2,7 @@
 //!
 //! **Flow.** A view ([`views`]) turns a [`Snapshot`] into sections of HTML. A request gets them in the [`layout`]. The same
 //! URL with `Accept: text/event-stream` gets the sections that change, and new output ([`live`]). A button is a link to the
-//! plan of a [`change`], whose form carries it out.
+//! plan of a [`change`] or an [`app_change`], whose form carries it out. A command runs in a [`terminal`].
 //!
 //! **Guarantees.** A viewer sees what the API would give them, and only buttons that they may use. All text is escaped by
 //! `maud`, and the browser runs no script but ours. The page needs neither the store nor other nodes to show what this
@@ -10,19 +10,22 @@
 //!
 //! Why so: `docs/design/0059-web-page.md`.
 
+mod app_change;
+mod axis;
 mod change;
 mod chart;
 mod layout;
 mod live;
 mod login;
 mod plot;
+mod terminal;
 mod viewer;
 mod views;
 mod widgets;
 
 pub(crate) use login::refused;
 
-use crate::DashboardApi;
+use crate::dashboard::DashboardApi;
 use crate::scripts::runner::ScriptRunner;
 use regrow_access::api::login::LimitedLogins;
 use regrow_agent::Agent;
@@ -36,12 +39,15 @@ use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use regrow_api::OutputOf;
-use regrow_control::access::Asked;
+use regrow_control::access::{Access, Asked};
+use regrow_control::features::app::DeployDetails;
 use regrow_control::status::Status;
 use regrow_control::status::usage::Usage;
+use regrow_logs::wire::SearchRequest;
 use regrow_model::records::Events;
 use regrow_model::run::Run;
 use regrow_model::{Kind, RunId};
+use regrow_proxy::Traffic;
 use std::sync::Arc;
 use viewer::Viewer;
 
@@ -50,10 +56,14 @@ use viewer::Viewer;
 pub struct Snapshot {
     /// As `regrow status` has it.
     pub status: Status,
+    /// All apps.
+    pub apps: Arc<[DeployDetails]>,
     /// The oldest first.
     pub events: Events,
     /// Up to half a minute old; empty at first.
     pub usage: Arc<Usage>,
+    /// Up to ten seconds old; empty at first, and without apps.
+    pub traffic: Arc<Traffic>,
     /// Of the last hour, the oldest first.
     pub history: Vec<Sample>,
     /// Some runs that have not ended.
@@ -67,6 +77,10 @@ pub enum LogSource {
     Instances(OutputOf),
     /// A run of a job.
     Run(RunId),
+    /// The lines of the archive that match, as far as the viewer may read them.
+    Search(Box<SearchRequest>),
+    /// The same in the proxies' access log. The view has limited the search to routes that the viewer may see.
+    Requests(Box<SearchRequest>),
 }
 
 /// The state of the handlers.
@@ -80,6 +94,7 @@ pub struct Pages {
     /// The traffic of routes.
     pub(crate) proxy: Arc<regrow_proxy::Proxy>,
     pub(crate) streams: live::Streams,
+    pub(crate) terminals: terminal::Sessions,
 }
 
 /// Views and changes ask for more, by what they show or do.
@@ -87,6 +102,11 @@ const PERMISSIONS: &[Permission] = &[
     // Any reader: it leads to the first page that the token is for.
     ("/", |_| Asked::Store),
     ("/ui/*", |_| Asked::Overview(Kind::Cluster)),
+    // The views ask for each app, and the API for each change.
+    ("/ui/apps", |_| Asked::viewer_or(&Asked::Objects(Access::Read, Kind::Cluster))),
+    ("/ui/app/*", |_| Asked::viewer_or(&Asked::Objects(Access::Read, Kind::Cluster))),
+    // Any reader. A terminal is only for the caller who has opened it.
+    ("/ui/terminal/*", |_| Asked::Store),
     ("/ui/jobs", |_| Asked::SomeOverview(Kind::Job)),
     ("/ui/job/*", |_| Asked::SomeOverview(Kind::Job)),
     ("/ui/run/*", |_| Asked::SomeOverview(Kind::Job)),
@@ -111,15 +131,27 @@ pub fn apis(pages: Pages) -> [Api; 2] {
         get(async move || ([(header::CONTENT_TYPE, kind), (header::CACHE_CONTROL, "max-age=86400")], text))
     };
     let small = DefaultBodyLimit::max(FORM_BYTES_MAX);
+    // A form can escape each byte of a value.
+    let with_value = DefaultBodyLimit::max(FORM_BYTES_MAX + 3 * regrow_model::limits::SECRET_BYTES_MAX);
     let rest = api("/ui")
         .route("/ui/assets/page.css", asset("text/css; charset=utf-8", layout::STYLE))
         .route("/ui/assets/page.js", asset("text/javascript; charset=utf-8", layout::SCRIPT))
+        .route("/ui/assets/terminal.js", asset("text/javascript; charset=utf-8", layout::TERMINAL_SCRIPT))
+        .route(
+            "/ui/assets/xterm-6.0.0.mjs",
+            asset("text/javascript; charset=utf-8", include_str!("assets/xterm/xterm.mjs")),
+        )
+        .route("/ui/assets/xterm-6.0.0.css", asset("text/css; charset=utf-8", include_str!("assets/xterm/xterm.css")))
         .route("/ui/assets/icon.svg", asset("image/svg+xml", include_str!("assets/icon.svg")))
         .route("/ui/login", get(login::form).post(login::submit).layer(small))
         .route("/ui/login/oidc", get(login::to_provider))
         .route("/ui/login/callback", get(login::from_provider))
         .route("/ui/logout", post(login::log_out).layer(small))
         .route("/ui/change", get(change::plan).post(change::carry_out).layer(small))
+        .route("/ui/app/{app}/change", get(app_change::plan).post(app_change::carry_out).layer(with_value))
+        .route("/ui/terminal/{id}", get(terminal::page))
+        .route("/ui/terminal/{id}/output", get(terminal::output))
+        .route("/ui/terminal/{id}/input", post(terminal::input).layer(with_value))
         .route("/ui/{*view}", get(show));
     [api("/").route("/", get(first_page)).with_state(pages.clone()), rest.with_state(pages)]
 }

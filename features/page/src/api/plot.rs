@@ -2,6 +2,7 @@
 //!
 //! Positions are percentages, so a chart fits any width and its text keeps its size.
 
+use super::axis::{Axis, percent, short};
 use super::widgets::{clock, empty, sentence};
 use maud::{Markup, html};
 use regrow_logs::{AggregateRow, AggregateTable, Grouping, rfc3339, rounded};
@@ -14,21 +15,11 @@ pub(super) const BARS_MAX: usize = 15;
 /// Most lines of a chart: the stylesheet has so many colours.
 pub(super) const LINES_MAX: usize = 6;
 const LABEL_BYTES_MAX: usize = 200;
-/// An axis has about so many parts.
-const PARTS: u32 = 4;
 
 /// The figure `grouping.sort` of a table.
 pub(super) struct Plot<'a> {
     pub(super) table: &'a AggregateTable,
     pub(super) grouping: &'a Grouping,
-}
-
-/// A scale that includes 0, and ends at round numbers.
-struct Axis {
-    step: f64,
-    /// The ends, in steps.
-    low: i32,
-    high: i32,
 }
 
 /// A figure at a time, and its place in a chart.
@@ -157,61 +148,5 @@ impl Plot<'_> {
             (drawing)
             @if left_out > 0 { small { "Not shown: " (counted(left_out as usize, "line")) " with other values." } }
         } }
-    }
-}
-
-impl Axis {
-    fn over(figures: impl Iterator<Item = f64>) -> Axis {
-        let mut min: f64 = 0.0;
-        let mut max: f64 = 0.0;
-        for figure in figures {
-            min = min.min(figure);
-            max = max.max(figure);
-        }
-        let least_step = max / f64::from(PARTS) - min / f64::from(PARTS);
-        if !least_step.is_normal() {
-            return Axis { step: 1.0, low: 0, high: 1 };
-        }
-        let power = 10_f64.powf(least_step.log10().floor());
-        let factor = [1.0, 2.0, 5.0].into_iter().find(|factor| factor * power >= least_step).unwrap_or(10.0);
-        let step = factor * power;
-        Axis { step, low: (min / step).floor() as i32, high: (max / step).ceil() as i32 }
-    }
-
-    fn ticks(&self) -> impl Iterator<Item = f64> {
-        (self.low..=self.high).map(|steps| f64::from(steps) * self.step)
-    }
-
-    /// From 0 at its low end to 1 at its high end.
-    fn share(&self, figure: f64) -> f64 {
-        (figure / self.step - f64::from(self.low)) / f64::from(self.high - self.low)
-    }
-}
-
-fn percent(share: f64) -> String {
-    format!("{:.2}%", share * 100.0)
-}
-
-fn short(tick: f64) -> String {
-    match [(1e12, "T"), (1e9, "G"), (1e6, "M"), (1e3, "k")].into_iter().find(|(unit, _)| tick.abs() >= *unit) {
-        Some((unit, prefix)) => format!("{}{prefix}", rounded(tick / unit)),
-        None => rounded(tick),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_axis_includes_zero_and_ends_at_round_numbers() {
-        for (figures, expected) in [
-            ([0.0, 0.0], "0 1"),
-            ([900.0, 1_300.0], "0 500 1k 1.5k"),
-            ([-3.0, 4.0], "-4 -2 0 2 4"),
-            ([0.01, 0.07], "0 0.02 0.04 0.06 0.08"),
-        ] {
-            assert_eq!(Vec::from_iter(Axis::over(figures.into_iter()).ticks().map(short)).join(" "), expected);
-        }
     }
 }

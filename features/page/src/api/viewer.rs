@@ -1,10 +1,12 @@
 //! The viewer of a page, their permissions, and the CSRF token for forms.
 
+use crate::random::random;
 use axum::extract::FromRequestParts;
 use axum::http::Uri;
 use axum::http::request::Parts;
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use regrow_api::access::{RequestContext, cookie};
+use regrow_api::mount::InProcessApi;
 use regrow_api::wire::{Refusal, RefusalKind};
 use regrow_control::access::{Access, Asked};
 use regrow_model::Kind;
@@ -26,6 +28,7 @@ pub(super) struct Viewer {
     pub(super) query: Fields,
     /// The token in the cookie.
     pub(super) session: Option<Secret>,
+    pub(super) api: InProcessApi,
 }
 
 impl Fields {
@@ -52,6 +55,7 @@ impl<S: Sync> FromRequestParts<S> for Viewer {
             uri: parts.uri.clone(),
             query: Fields::parse(parts.uri.query().unwrap_or_default().as_bytes()),
             session: cookie::get(&parts.headers, cookie::SESSION).map(Secret::new),
+            api: parts.extensions.get().cloned().expect("every route is mounted"),
         })
     }
 }
@@ -74,11 +78,28 @@ impl Viewer {
         self.require(Asked::SomeObjects(Access::Write, kind)).is_ok()
     }
 
+    /// Whether it may open the pages of objects and nodes.
+    pub(super) fn sees_cluster(&self) -> bool {
+        self.require(Asked::Overview(Kind::Cluster)).is_ok()
+    }
+
+    /// `id`: the name of the app's records.
+    pub(super) fn require_app(&self, id: &str) -> Result<(), Refusal> {
+        // An app's page has parts of the status, and its releases.
+        const NEEDS: [&Asked<'static>; 2] =
+            [&Asked::Objects(Access::Read, Kind::Cluster), &Asked::Objects(Access::Read, Kind::Deploy)];
+        let asked = |otherwise| Asked::App { access: Access::Read, name: Some(id), otherwise };
+        NEEDS.into_iter().try_for_each(|otherwise| self.require(asked(otherwise)))
+    }
+
     /// All that a view may depend on: viewers with the same key share what is rendered.
     pub(super) fn key(&self) -> (String, Vec<bool>) {
         let objects = Kind::ALL.into_iter().flat_map(|kind| [self.reads(kind), self.changes(kind)]);
         let scripts = Role::ALL.map(|role| self.require(Asked::Script(role)).is_ok());
-        (format!("{} {:?}", self.uri, self.context.caller().scopes()), objects.chain(scripts).collect())
+        let caller = self.context.caller();
+        // The buttons of an app also depend on the permissions for that app, and for its shells.
+        let name = if self.uri.path().starts_with(super::views::app::PATH) { caller.name() } else { "" };
+        (format!("{} {:?} {name}", self.uri, caller.scopes()), objects.chain(scripts).collect())
     }
 
     /// The CSRF token that a form must carry. With a session it is the same on every node.
@@ -94,11 +115,6 @@ impl Viewer {
         let error = "nothing was changed: this form is too old, or not from this page. Load the page again".to_owned();
         Err(Refusal { kind: RefusalKind::Denied, error })
     }
-}
-
-/// 256 random bits as text.
-pub(super) fn random() -> Secret {
-    Secret::new(BASE64_URL_SAFE_NO_PAD.encode(regrow_sys::random::random_bytes::<32>()))
 }
 
 /// A value that only the holder of a secret can compute, and that does not reveal it.

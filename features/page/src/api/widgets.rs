@@ -86,11 +86,20 @@ pub(super) fn table(title: &str, heads: &[&str], rows: Markup) -> Markup {
     if rows.0.is_empty() {
         return rows;
     }
-    card(
-        title,
-        html! {},
-        html! { div.scroll { table { thead { tr { @for head in heads { th { (head) } } } } tbody { (rows) } } } },
-    )
+    card(title, html! {}, rows_under(heads, rows))
+}
+
+/// A table that scrolls sideways on a narrow screen. An empty head is for a column of buttons.
+pub(super) fn rows_under(heads: &[&str], rows: Markup) -> Markup {
+    html! { div.scroll tabindex="0" { table {
+        thead { tr { @for head in heads { @if head.is_empty() { td {} } @else { th { (head) } } } } }
+        tbody { (rows) }
+    } } }
+}
+
+/// A line in a card that says why it is empty.
+pub(super) fn note(text: &str) -> Markup {
+    html! { div.padded.soft { (sentence(text)) } }
 }
 
 /// A card that says why there is nothing.

@@ -26,6 +26,7 @@ pub(super) async fn one(from: Sources<'_>, name: &Name) -> Result<(Markup, Marku
     let Some((deploy, (can_go_back, can_retry), is_paused)) = found.await? else { return Ok(Default::default()) };
     let button = |verb| change::button(from.viewer, verb, name.as_str());
     let buttons = html! {
+        @if from.viewer.require_app(name.as_str()).is_ok() { a href={ (super::app::PATH) (name) } { "The app's page" } }
         @if deploy.canaries.iter().any(|it| it.verdict.is_none()) { (button(Verb::PromoteRelease)) (button(Verb::AbortRelease)) }
         @if can_retry { (button(Verb::RetryRelease)) }
         @if can_go_back { (button(Verb::GoBack)) }
@@ -42,7 +43,7 @@ pub(super) async fn canary_of_group(from: Sources<'_>, group: &Name) -> Result<M
     Ok(canaries(from.pages.agent.inspect(move |it| CanaryStatus::of(it.view(), &group, now())).await?.as_slice()))
 }
 
-fn canaries(all: &[CanaryStatus]) -> Markup {
+pub(super) fn canaries(all: &[CanaryStatus]) -> Markup {
     let figures = |version: &str, it: Sample| {
         html! {
             td { (version) } td { (it.requests) } td { (it.errors) (format!(" ({:.1}%)", 100.0 * it.error_rate())) }
@@ -96,7 +97,7 @@ fn releases(DeployDetails { status, commits, .. }: &DeployDetails) -> Markup {
     )
 }
 
-fn tone(verdict: Verdict) -> Tone {
+pub(super) fn tone(verdict: Verdict) -> Tone {
     match verdict {
         Verdict::Queued | Verdict::Deploying => Tone::Changing,
         Verdict::Deployed => Tone::Good,

@@ -1,5 +1,7 @@
 //! The view for each URL.
 
+pub(super) mod app;
+mod apps;
 mod dashboard;
 mod deploy;
 mod groups;
@@ -38,7 +40,9 @@ struct Sources<'a> {
 
 /// The content for a viewer's address, or why there is none.
 pub(super) async fn render(pages: &Pages, viewer: &Viewer, snapshot: &Snapshot) -> Content {
-    let visible = (!viewer.reads(Kind::Cluster)).then(|| {
+    // The views of apps choose their own part of the status.
+    let is_of_apps = viewer.uri.path() == apps::PATH || viewer.uri.path().starts_with(app::PATH);
+    let visible = (!is_of_apps && !viewer.reads(Kind::Cluster)).then(|| {
         let snapshot = snapshot.clone();
         Snapshot { status: as_seen_by(snapshot.status, viewer.context.caller()), ..snapshot }
     });
@@ -59,17 +63,19 @@ async fn view(from: Sources<'_>) -> Result<Content, Refusal> {
     let path = from.viewer.uri.path().trim_start_matches("/ui").trim_matches('/');
     let unknown = || not_found("there is no such page".to_owned());
     let page = path.split_once('/').unwrap_or((path, ""));
-    if from.viewer.require(Asked::Overview(Kind::Cluster)).is_err() {
+    if !from.viewer.sees_cluster() {
         from.viewer.require(match page {
             ("services", "") => Asked::SomeObjects(Access::Read, Kind::Service),
             ("service", name) => Asked::Object(Access::Read, Kind::Service, name),
-            // These ask for each job or line themselves.
-            ("jobs" | "job" | "run" | "logs" | "dashboard" | "search", _) => Asked::Store,
+            // These ask for each app, job or line themselves.
+            ("apps", "") | ("app" | "jobs" | "job" | "run" | "logs" | "dashboard" | "search", _) => Asked::Store,
             _ => Asked::Overview(Kind::Cluster),
         })?;
     }
     match page {
         ("", "") => overview::view(from).await,
+        ("apps", "") => Ok(apps::view(from)),
+        ("app", rest) => app::view(from, rest).await,
         ("services", "") => Ok(services::view(from)),
         ("routes", "") => Ok(routes::view(from).await),
         ("nodes", "") => Ok(nodes::view(from)),

@@ -1,6 +1,6 @@
-//! The first page: what is wrong and why, then groups over nodes, then what happened.
+//! The first page: the apps, what is wrong and why, then groups over nodes, then what happened.
 
-use super::{Sources, groups, problems, timeline};
+use super::{Sources, apps, groups, problems, timeline};
 use crate::api::change::{Verb, button};
 use crate::api::chart;
 use crate::api::layout::Content;
@@ -23,17 +23,17 @@ pub(super) async fn view(from: Sources<'_>) -> Result<Content, Refusal> {
     let Sources { viewer, snapshot, .. } = from;
     let status = &snapshot.status;
     let groups = match status.groups.is_empty() {
-        true => empty("There are no groups yet. Describe them in a spec, and run `regrow apply`."),
+        true => empty("Nothing runs yet. Run `regrow deploy` in an app's folder, or `regrow apply` with a spec."),
         false => {
             let remark = html! { (counted(status.nodes.len(), "node")) @if status.paused.is_none() { (button(viewer, Verb::Pause, "")) } };
             card("Groups", remark, groups::over_nodes(status))
         }
     };
-    let mut content = Content::new("Overview", vec![problems::section(from).await?, charts(from), groups]);
+    let mut content =
+        Content::new("Overview", vec![apps::table(from), problems::section(from).await?, charts(from), groups]);
     if viewer.reads(Kind::Cluster) {
         let events = timeline::chains(snapshot, CHAINS);
         content.side = vec![
-            deploys(from),
             machines(from),
             runs(from),
             card("What happened", html! { a href="/ui/events" { "All events" } }, events),
@@ -74,16 +74,6 @@ fn charts(Sources { viewer, snapshot, .. }: Sources<'_>) -> Markup {
             (figure("idle", "Load of this node", last(&load), &since, chart::line(&load, 1.0)))
         }
     }
-}
-
-fn deploys(Sources { snapshot, .. }: Sources<'_>) -> Markup {
-    let deploys = &snapshot.status.deploys;
-    let rows = html! {
-        @for deploy in deploys {
-            div.row { (link("deploy", &deploy.name)) span.soft { (deploy.position()) } (state(deploy.state.as_str())) }
-        }
-    };
-    html! { @if !deploys.is_empty() { (card("Deploys", html! {}, rows)) } }
 }
 
 fn machines(Sources { snapshot, .. }: Sources<'_>) -> Markup {

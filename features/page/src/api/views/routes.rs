@@ -75,15 +75,10 @@ async fn traffic(from: Sources<'_>) -> Traffic {
 fn domains<'a>(routes: impl Iterator<Item = &'a RouteStatus>) -> Markup {
     let rows = html! {
         @for route in routes {
-            @let tone = match route.state {
-                RouteState::Serving => Tone::Good,
-                RouteState::Starting | RouteState::Maintenance => Tone::Warning,
-                RouteState::Empty | RouteState::Failing => Tone::Bad,
-            };
             @for url in &route.urls {
                 tr {
                     th { (link("route", &route.name)) }
-                    td { (badge(tone, route.state.as_str())) }
+                    td { (state(route)) }
                     td { (url) }
                     td { (route.destination()) }
                     td.wrap { (route.certificate_of(url).map(CertificateStatus::summary).unwrap_or_default()) }
@@ -92,6 +87,15 @@ fn domains<'a>(routes: impl Iterator<Item = &'a RouteStatus>) -> Markup {
         }
     };
     table("Domains", &["Route", "State", "URL", "To", "Certificate"], rows)
+}
+
+pub(super) fn state(route: &RouteStatus) -> Markup {
+    let tone = match route.state {
+        RouteState::Serving => Tone::Good,
+        RouteState::Starting | RouteState::Maintenance => Tone::Warning,
+        RouteState::Empty | RouteState::Failing => Tone::Bad,
+    };
+    badge(tone, route.state.as_str())
 }
 
 fn title() -> String {

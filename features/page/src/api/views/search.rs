@@ -14,7 +14,9 @@ const SHOWN_MAX: usize = 100;
 
 pub(super) async fn view(Sources { pages, viewer, snapshot }: Sources<'_>) -> Result<Content, Refusal> {
     let (status, query) = (&snapshot.status, viewer.query.get("q").trim());
-    let mut all: Vec<String> = status.groups.iter().map(|it| format!("group/{}", it.name)).collect();
+    let apps = snapshot.apps.iter().filter(|app| viewer.require_app(app.status.name.as_str()).is_ok());
+    let mut all = Vec::from_iter(apps.map(|app| format!("app/{}", app.status.shown_name())));
+    all.extend(status.groups.iter().map(|it| format!("group/{}", it.name)));
     all.extend(status.machine_groups.iter().map(|it| format!("group/{}", it.name)));
     all.extend(status.pools.iter().map(|it| format!("pool/{}", it.name)));
     all.extend(status.services.iter().map(|it| format!("service/{}", it.name)));

@@ -1,9 +1,12 @@
 //! The output of instances and runs as lines of text.
 
-use crate::api::LogSource;
+mod search;
+
+use crate::api::{LogSource, Pages};
 use regrow_agent::Agent;
 use regrow_agent::task::spawn;
-use regrow_api::wire::LogsQuery;
+use regrow_api::access::Caller;
+use regrow_api::wire::{LogsQuery, Refusal};
 use regrow_api::{AgentError, Lines, OutputOf};
 use regrow_client::exit::plain;
 use regrow_client::run_log;
@@ -24,17 +27,19 @@ const LINES_WAITING: usize = 256;
 const POLL_EVERY: Duration = Duration::from_secs(1);
 
 /// Follows it until the receiver is dropped.
-pub(super) fn follow(agent: Agent, jobs: Arc<dyn Jobs>, of: LogSource) -> Lines {
+pub(super) fn follow(pages: Arc<Pages>, caller: Arc<Caller>, of: LogSource) -> Lines {
     let (sender, lines) = mpsc::channel(LINES_WAITING);
     spawn(async move {
         let copy = async {
             match of {
-                LogSource::Instances(of) => of_instances(&agent, of, &sender).await,
-                LogSource::Run(id) => of_run(&*jobs, id, &sender).await,
+                LogSource::Instances(of) => Ok(of_instances(&pages.agent, of, &sender).await?),
+                LogSource::Run(id) => Ok(of_run(&*pages.jobs, id, &sender).await?),
+                LogSource::Search(request) => search::of_output(&pages.logs, &caller, *request, &sender).await,
+                LogSource::Requests(request) => search::of_requests(&pages.logs, *request, &sender).await,
             }
         };
         tokio::select! {
-            ended = copy => if let Err(error) = ended {
+            ended = copy => if let Err(Refusal { error, .. }) = ended {
                 let _ = sender.send(format!("regrow: {error}; load the page again to retry")).await;
             },
             () = sender.closed() => {}
