@@ -92,7 +92,10 @@ impl Setup {
             crate::api::metrics::api(agent.clone()),
             crate::api::certificates::api(regrow_client::keys::Folder::of(&agent.data)),
         ];
-        features.iter_mut().flat_map(|it| std::mem::take(&mut it.apis)).chain(core).collect()
+        let mut apis =
+            Vec::from_iter(features.iter_mut().flat_map(|feature| std::mem::take(&mut feature.apis)).chain(core));
+        apis.push(regrow_api::openapi::api(&apis));
+        apis
     }
 
     fn core_tasks(&self) -> Vec<crate::Task> {

@@ -11,6 +11,7 @@ pub mod http;
 pub mod json;
 pub mod listener;
 pub mod mount;
+pub mod openapi;
 pub mod signature;
 pub mod wire;
 

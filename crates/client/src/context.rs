@@ -9,6 +9,7 @@ use crate::keys::{CA, CLIENT, CLIENT_KEY, Folder};
 use crate::ssh::Ssh;
 use regrow_model::Name;
 use regrow_model::app::Edition;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -48,7 +49,7 @@ pub struct Routes {
 }
 
 /// The listeners of an agent.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct AgentUrls {
     /// Its HTTP API.
     pub http: String,
@@ -57,7 +58,7 @@ pub struct AgentUrls {
 }
 
 /// An agent's description of its cluster.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ClusterInfo {
     /// The agent's node.
     pub node: Name,

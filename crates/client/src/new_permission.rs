@@ -1,12 +1,13 @@
 //! Permissions that release 0.1.0 did not grant, and that `regrow node confirm` turns on.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The version that ignored these settings.
 pub const IGNORED_BY: &str = "0.1.0";
 
 /// A setting that had no effect in release 0.1.0, and now grants something.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, clap::ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, clap::ValueEnum, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum NewPermission {
     /// The primary group of an LDAP account gives its role

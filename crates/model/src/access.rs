@@ -2,6 +2,7 @@
 
 use crate::app::Privileges;
 use crate::{Digest, Kind, Name, Time};
+use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -124,7 +125,7 @@ impl From<LocalUsers> for String {
 ///
 /// Both forms share one list, so that an agent which knows only kinds cannot read the token and refuses it. It would ignore
 /// a field of its own, and allow everything.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "String", into = "String")]
 pub struct Scope {
     /// The kind.
@@ -199,7 +200,7 @@ impl From<Scope> for String {
 }
 
 /// A role, and what it is narrowed to. One that is narrowed reaches nothing but what it names.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Grant {
     /// What may be done.
     pub role: Role,

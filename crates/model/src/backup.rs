@@ -3,6 +3,7 @@
 use crate::data::Marker;
 use crate::secret::SealedValue;
 use crate::{CauseId, InstanceId, Name, Revision, Time};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -64,7 +65,7 @@ pub struct Repository {
 }
 
 /// The place and the name of a repository.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RepositoryAddress {
     /// The node or the target that has it.
     pub place: BackupPlace,
@@ -73,7 +74,7 @@ pub struct RepositoryAddress {
 }
 
 /// Where backups are kept.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum BackupPlace {
     /// In the data folder of a control node.
@@ -83,7 +84,7 @@ pub enum BackupPlace {
 }
 
 /// One snapshot of restic.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct DataBackup {
     /// restic's id: 64 hexadecimal digits.
     pub id: String,
@@ -111,7 +112,7 @@ pub struct DataBackup {
 }
 
 /// A backup with its place.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ListedBackup {
     /// The slot that it was made for.
     pub instance: InstanceId,
@@ -123,7 +124,7 @@ pub struct ListedBackup {
 }
 
 /// One folder, file or volume in a backup.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct BackupContent {
     /// Its path in the snapshot: `files/…` for an app's own folder, `volumes/NAME`, or `node/…` for any other path.
     pub path: String,
@@ -140,7 +141,7 @@ pub struct BackupContent {
 }
 
 /// The data directory of a database server.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DatabaseFolder {
     /// The server.
     pub engine: DatabaseEngine,
@@ -149,7 +150,7 @@ pub struct DatabaseFolder {
 }
 
 /// A database server that is backed up by its dump program.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum DatabaseEngine {
     /// PostgreSQL.
@@ -166,7 +167,7 @@ pub struct BackupStop {
 }
 
 /// A test restore.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Verification {
     /// When it began.
     pub at: Time,
@@ -175,7 +176,7 @@ pub struct Verification {
 }
 
 /// The state of a backup's content.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Integrity {
     /// All files were restored, all SQLite databases pass their check, and all dumps were loaded.
@@ -187,7 +188,7 @@ pub enum Integrity {
 }
 
 /// The regular work on the backups of a slot.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum BackupStep {
     /// Making a backup.
@@ -210,7 +211,7 @@ pub struct StepFailure {
 }
 
 /// The last restore or move of the data of an app, or of a group: `/regrow/desired/restore/<name>`.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Restore {
     /// The app whose data it is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -237,7 +238,7 @@ pub struct Restore {
 }
 
 /// The data of one slot in a restore.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct RestorePart {
     /// The slot.
     pub instance: InstanceId,
@@ -257,7 +258,7 @@ pub struct RestorePart {
 }
 
 /// The phases of a restore, in their order.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum RestorePhase {
     /// The backups are unpacked beside the data, while the instances run.

@@ -1,6 +1,7 @@
 //! The canary of a group's newest version, as [`crate::observed::Group`] records it.
 
 use crate::{Digest, Time};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -20,8 +21,9 @@ pub struct Canary {
 }
 
 /// The decision on a canary, with its reason for people.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
+#[schemars(rename = "CanaryVerdict")]
 pub enum Verdict {
     /// The rollout goes on.
     Passed(String),
@@ -46,7 +48,7 @@ pub struct Figures {
 }
 
 /// The requests of one version.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Sample {
     /// Requests, or connections of a TCP route.

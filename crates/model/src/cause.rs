@@ -1,6 +1,7 @@
 //! What ties a chain of events together.
 
 use crate::Time;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 use std::fmt;
@@ -11,9 +12,9 @@ const DIGITS: &[u8; 32] = b"0123456789abcdefghjkmnpqrstvwxyz";
 /// The id of a chain of causes: given to the first event of the chain and carried by everything that follows from it.
 ///
 /// Shape: 13 lower-case letters and digits, time first, so ids sort by birth.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
-pub struct CauseId(SmolStr);
+pub struct CauseId(#[schemars(with = "String")] SmolStr);
 
 impl CauseId {
     /// Makes an id from when the chain began and a number that differs for each chain begun in that millisecond

@@ -4,6 +4,7 @@
 
 use crate::container::Mount;
 use crate::{Digest, InstanceId, Name, Revision, Time, Workload};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::path::Path;
@@ -49,7 +50,7 @@ pub struct Dataset {
 }
 
 /// The identity that is written on the data.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Marker {
     /// Stays the same through starts, renames and moves.
     pub id: Digest,

@@ -2,6 +2,7 @@
 
 use crate::spec::{Database, Engine};
 use crate::{Digest, InstanceId, Name, Time};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -43,7 +44,7 @@ pub struct AppDatabase {
 }
 
 /// The place where a database was declared.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum DatabaseOrigin {
     /// `databases` in the app's spec. It is removed with that entry.
@@ -53,7 +54,7 @@ pub enum DatabaseOrigin {
 }
 
 /// A command's change of one database.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum DatabaseChange {
     /// Add it, or give it these values.
@@ -100,7 +101,7 @@ pub struct DatabaseRecord {
 }
 
 /// The figures and the problems of a database.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct DatabaseReport {
     /// The size of its data on the primary.
@@ -120,7 +121,7 @@ pub struct DatabaseReport {
 }
 
 /// A kind of problem that does not show in the health of the instances.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum DatabaseProblem {
     /// It has no data, and cannot get any by itself.

@@ -2,6 +2,7 @@
 
 use crate::secret::Pins;
 use crate::{CauseId, Digest, InstanceId, Name, Time, Workload, app, spec};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -329,7 +330,7 @@ pub struct StoreMembers {
 }
 
 /// One member of [`StoreMembers`].
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct StoreMember {
     /// The node that runs it.
     pub node: Name,
@@ -399,7 +400,7 @@ pub struct Assignment {
 }
 
 /// What an instance should be doing.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Goal {
     /// Run, and be in the pool when healthy.
@@ -451,7 +452,7 @@ pub struct Node {
 }
 
 /// What is wanted of a node that does not run instances as usual.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum NodeGoal {
     /// Its instances move to other nodes. Those of groups with `placement.per_node` stay.

@@ -84,6 +84,7 @@ impl fmt::Debug for Digest {
 }
 
 serde_as_text!(Digest, |text| Digest::parse(text).ok_or("a digest has 32 hex digits"));
+json_schema_of!(Digest, {"type": "string", "description": "A digest of some content.", "pattern": "^[0-9a-f]{32}$"});
 
 #[cfg(test)]
 mod tests {

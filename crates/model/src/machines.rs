@@ -3,6 +3,7 @@
 use crate::price::Price;
 use crate::spec::MachineGroup;
 use crate::{CauseId, Digest, Name, Time, desired};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -118,7 +119,7 @@ pub enum MachinePhase {
 }
 
 /// How a machine is paid for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Market {
     /// Cheap, and taken away with two minutes' notice.
@@ -128,7 +129,7 @@ pub enum Market {
 }
 
 /// Names a capacity pool: an instance type in a subnet.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 pub struct PoolId {
     /// Such as `m6i.large`.
     pub instance_type: String,
@@ -180,7 +181,7 @@ pub struct Notice {
 }
 
 /// Sums over the time of a group. Amounts are dollars.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Cost {
     /// The beginning of that time.
     pub since: Time,

@@ -140,6 +140,7 @@ impl FromStr for InstanceId {
 }
 
 serde_as_text!(InstanceId);
+json_schema_of!(InstanceId, {"type": "string", "description": "An instance, as GROUP-SLOT: web-0."});
 
 #[cfg(test)]
 mod tests {

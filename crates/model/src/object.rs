@@ -80,17 +80,4 @@ impl FromStr for Ref {
 }
 
 serde_as_text!(Ref);
-
-impl schemars::JsonSchema for Ref {
-    fn schema_name() -> std::borrow::Cow<'static, str> {
-        "Ref".into()
-    }
-
-    fn json_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
-        schemars::json_schema!({
-            "type": "string",
-            "description": "An object, as kind/name: template/haproxy, group/web.",
-            "pattern": "^(service|group|template)/[a-z0-9][a-z0-9_-]{0,62}$"
-        })
-    }
-}
+json_schema_of!(Ref, {"type": "string", "description": "An object, as kind/name: template/haproxy, group/web."});

@@ -5,6 +5,7 @@ use crate::process::Exit;
 use crate::spec::Share;
 use crate::worker::FollowedServices;
 use crate::{CauseId, Digest, Handle, InstanceId, Name, Resources, Revision, Standing, Time, desired};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -272,7 +273,7 @@ pub enum HookState {
 }
 
 /// Where an instance is in its life.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Phase {
     /// Intent is written; it may or may not be there yet.
@@ -315,8 +316,9 @@ pub struct Endpoint {
 }
 
 /// The role of an instance, which is independent of its health.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
+#[schemars(rename = "EndpointRole")]
 pub enum Role {
     /// It passes its service's `primary` check.
     Primary,
@@ -335,7 +337,7 @@ impl Role {
 }
 
 /// Whether an endpoint may be sent traffic.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum EndpointState {
     /// Not yet healthy for the first time in this life.
@@ -575,7 +577,7 @@ pub struct Backup {
 }
 
 /// A backup of the store.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct BackupFile {
     /// When it was begun.
     pub at: Time,

@@ -1,6 +1,7 @@
 //! Who holds the addresses of a pool: `/regrow/observed/pool/<name>`.
 
 use crate::{Name, Time};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -39,7 +40,7 @@ pub struct Claim {
 }
 
 /// How far a claim is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum ClaimPhase {
     /// The elastic IP is not associated yet.

@@ -1,12 +1,13 @@
 //! The store's clock.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
 /// A store revision: grows by one with each transaction that changes something.
 ///
 /// Range: 0 (before anything) to `i64::MAX`. Source: etcd v3 data model.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
 pub struct Revision(pub i64);
 
 impl Revision {

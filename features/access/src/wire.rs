@@ -2,10 +2,11 @@
 
 use regrow_model::Time;
 use regrow_model::access::Role;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The ways to log in, beside tokens.
-#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Methods {
     /// With name and password.
     pub ldap: bool,
@@ -14,7 +15,7 @@ pub struct Methods {
 }
 
 /// A login that has succeeded.
-#[derive(Serialize, Deserialize)]
+#[derive(Serialize, Deserialize, JsonSchema)]
 pub struct Session {
     /// Its token.
     pub token: String,

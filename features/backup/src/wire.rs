@@ -2,12 +2,13 @@
 
 use regrow_control::features::data_backup::Selection;
 use regrow_control::features::data_backup::restore::BackupChoice;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 pub(crate) const BACKUPS: &str = "/api/backups";
 
 /// The backups to copy to the caller's machine.
-#[derive(Serialize, Deserialize)]
+#[derive(Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Download {
     pub(crate) selection: Selection,

@@ -3,6 +3,7 @@
 use regrow_api::AgentError;
 use regrow_backup::cluster::{BackupSearch, BackupSource, ClusterSnapshot};
 use regrow_model::{Name, Time};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -23,7 +24,7 @@ pub(crate) const EXPEL: &str = "/api/cluster/expel";
 pub(crate) const EDITION: &str = "/api/cluster/edition";
 
 /// The public files of the authority: `ca.pem` and `ca.crl`.
-#[derive(Serialize, Deserialize)]
+#[derive(Serialize, Deserialize, JsonSchema)]
 pub(crate) struct PublicAuthority {
     pub(crate) certificates: String,
     pub(crate) revocations: Option<String>,
@@ -35,8 +36,9 @@ pub(crate) struct AuthorityKeys {
     pub(crate) keys: Vec<String>,
 }
 
-#[derive(Serialize, Deserialize)]
+#[derive(Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "JoinTokenRequest")]
 pub(crate) struct TokenRequest {
     pub(crate) seconds: u64,
     pub(crate) uses: usize,
@@ -44,14 +46,16 @@ pub(crate) struct TokenRequest {
     pub(crate) worker: bool,
 }
 
-#[derive(Serialize, Deserialize)]
+#[derive(Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "CreatedJoinToken")]
 pub(crate) struct CreatedToken {
     pub(crate) token: String,
     #[serde(flatten)]
     pub(crate) line: TokenLine,
 }
 
-#[derive(Serialize, Deserialize)]
+#[derive(Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "JoinTokenLine")]
 pub(crate) struct TokenLine {
     pub(crate) id: Name,
     pub(crate) expires: Time,

@@ -1,17 +1,14 @@
 //! The node's cache of builds, as Bazel's HTTP remote cache.
-//!
-//! | request | answer |
-//! |---|---|
-//! | `GET`, `HEAD`, `PUT /cache/ac/KEY` | the result of an action; 404 also if one of its blobs is gone |
-//! | `GET`, `HEAD`, `PUT /cache/cas/SHA256` | a blob; 400 for one that does not have this hash |
 
 use axum::body::{Body, Bytes};
 use axum::extract::{DefaultBodyLimit, Path, State};
+use axum::http::Method;
 use axum::http::header::{CONTENT_LENGTH, CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use futures_util::{StreamExt, stream};
 use regrow_api::mount::{Api, Permission, not_found, usage};
+use regrow_api::openapi::Route;
 use regrow_api::wire::{Refusal, RefusalKind};
 use regrow_build::cache::{ActionResult, Cache, CacheError, Sha256};
 use regrow_control::access::Asked;
@@ -44,9 +41,15 @@ type Shared = State<Arc<Backend>>;
 /// The API of the cache.
 pub fn api(cache: Cache) -> Api {
     let results = get(get_result).put(put_result).layer(DefaultBodyLimit::max(ActionResult::BYTES_MAX));
+    let methods = [Method::GET, Method::PUT];
     Api::new("/cache", PERMISSIONS)
-        .route("/cache/ac/{key}", results)
-        .route("/cache/cas/{hash}", get(get_blob).put(put_blob))
+        .with(Route::untyped("/cache/ac/{key}", "Reads or stores the result of an action.", &methods, results))
+        .with(Route::untyped(
+            "/cache/cas/{hash}",
+            "Reads or stores a file, by its SHA-256.",
+            &methods,
+            get(get_blob).put(put_blob),
+        ))
         .with_state(Arc::new(Backend { cache, uploaded: AtomicU64::new(0) }))
 }
 

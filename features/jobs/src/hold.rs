@@ -6,7 +6,7 @@
 use crate::workers::Worker;
 use axum::Json;
 use axum::extract::State;
-use axum::routing::post;
+use axum::http::Method;
 use regrow_agent::Phase;
 use regrow_api::mount::{Api, Permission};
 use regrow_control::access::Asked;
@@ -30,7 +30,9 @@ impl Hold {
             hold.until.send_replace(Some(Instant::now() + HELD_FOR));
             Json(!*hold.has_workers.borrow())
         };
-        Api::new("/api", PERMISSIONS).route(ROUTE, post(hold)).with_state(self)
+        Api::new("/api", PERMISSIONS)
+            .internal(Method::POST, ROUTE, "Makes this node take no new runs for a while, before an upgrade.", hold)
+            .with_state(self)
     }
 
     /// Works until the agent shuts down. After a hold, a new worker starts beside the one that still finishes its runs.

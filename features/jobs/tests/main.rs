@@ -25,7 +25,9 @@ use tonic::codegen::Service;
 
 /// Everything behind its checks, over a queue.
 pub(crate) fn router(queue: &Arc<MemoryQueue>) -> Router {
-    mount(regrow_jobs::api::apis(queue.clone(), None), Guard::open(Audit::off()))
+    let mut apis = regrow_jobs::api::apis(queue.clone(), None);
+    apis.push(regrow_api::openapi::api(&apis));
+    mount(apis, Guard::open(Audit::off()))
 }
 
 /// A request as `curl` would send it.

@@ -1,4 +1,4 @@
-//! The OpenAPI document: it is the committed one, all that it names is answered, and as it says.
+//! The OpenAPI document of jobs: all that it names is answered, and as it says.
 
 use super::memory_queue::{MemoryQueue, SECRET};
 use super::{events, id_of, lines, recap, request, router, send, sign, text};
@@ -8,27 +8,11 @@ use regrow_model::run::State;
 use serde_json::{Map, Value, json};
 use std::cell::RefCell;
 use std::collections::BTreeSet;
-use std::path::Path;
 
 async fn document(routes: &Router) -> String {
     let (status, text) = text(send(routes, request("GET /api/openapi.json", &[], "")).await).await;
     assert_eq!(status, 200, "{text}");
     text
-}
-
-/// The committed document is the one that the types make.
-#[tokio::test]
-async fn document_is_committed() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/reference/openapi.json");
-    let now = document(&router(&MemoryQueue::new())).await;
-    let committed = std::fs::read_to_string(&path).unwrap_or_default();
-    if now != committed {
-        if std::env::var("REGROW_UPDATE").is_ok() {
-            std::fs::write(&path, now).expect("written");
-        } else {
-            panic!("{} is not what the types make: REGROW_UPDATE=1 writes it", path.display());
-        }
-    }
 }
 
 /// Every key has a description, and none contains rustdoc links.

@@ -13,6 +13,7 @@ use crate::decide::entry::Entry;
 pub use crate::decide::protocol::{Document, Protocol};
 use crate::{Archive, Log, Positions, Source};
 use regrow_sys::lock;
+use schemars::JsonSchema;
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -49,7 +50,8 @@ pub struct Batch {
 }
 
 /// Lines of one node for one target, since the target was added.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "ShippedCounts")]
 pub struct Counts {
     /// The server has them.
     pub shipped: u64,

@@ -3,11 +3,12 @@
 use crate::ship::{Counts, Document};
 use crate::{AggregateTable, Found, Grouping, Hit, Positions, Usage};
 use regrow_model::Name;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// Which lines are wanted.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct SearchRequest {
     /// A group, an instance, a job, an app, or the cluster. Default: the cluster.
@@ -59,7 +60,7 @@ impl SearchRequest {
 }
 
 /// The search results of the nodes.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct SearchResponse {
     /// When the search began.
     pub at: u64,
@@ -90,7 +91,7 @@ impl SearchResponse {
 }
 
 /// Which nodes are asked for their status.
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct StatusQuery {
     /// Default: all.
@@ -100,7 +101,7 @@ pub struct StatusQuery {
 }
 
 /// The archive and shipping status of the nodes.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct LogsStatus {
     /// Those that answered.
     pub nodes: BTreeMap<Name, NodeLogs>,
@@ -109,7 +110,7 @@ pub struct LogsStatus {
 }
 
 /// The logs of one node.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct NodeLogs {
     /// By `group/NAME` and `job/NAME`.
     pub archive: BTreeMap<String, Usage>,
@@ -120,7 +121,7 @@ pub struct NodeLogs {
 }
 
 /// The shipping status of one node for one target.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Shipping {
     /// Of lines.
     #[serde(flatten)]

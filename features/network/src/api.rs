@@ -1,16 +1,10 @@
 //! The two steps of [`crate::preflight`], for the agent that applies a spec, and the network of a new cluster.
-//!
-//! | route | answer |
-//! |---|---|
-//! | `POST /api/network/listen` | why this node cannot take part; or null, and it answers at WireGuard's port for a moment |
-//! | `POST /api/network/probe` | those of the given nodes that do not answer there |
-//! | `POST /api/network/default` | null; the private network is now the default, unless the cluster has a spec |
 
 use crate::{Network, preflight};
 use axum::Json;
 use axum::body::Bytes;
 use axum::extract::State;
-use axum::routing::post;
+use axum::http::Method;
 use regrow_api::mount::{Api, Permission, read};
 use regrow_api::wire::Refusal;
 use regrow_control::access::{Access, Asked};
@@ -37,9 +31,14 @@ pub(crate) struct Listen {
 
 pub(crate) fn api(network: Arc<Network>) -> Api {
     Api::new("/api/network", PERMISSIONS)
-        .route(LISTEN, post(listen))
-        .route(PROBE, post(probe))
-        .route("/api/network/default", post(make_default))
+        .internal(
+            Method::POST,
+            LISTEN,
+            "Listens at the port of the private network, for a test before it is turned on.",
+            listen,
+        )
+        .internal(Method::POST, PROBE, "Sends to that port of the other nodes.", probe)
+        .internal(Method::POST, "/api/network/default", "Turns the private network on in a new cluster.", make_default)
         .with_state(network)
 }
 

@@ -1,33 +1,25 @@
 //! Notifications over HTTP.
-//!
-//! | request | response |
-//! |---|---|
-//! | `GET /api/notify` | a list of [`TargetStatus`] |
-//! | `POST /api/notify/{target}/test` | the [`Notice`] that this node has sent |
-//! | `GET /api/notify/silences` | a list of [`Silence`] |
-//! | `POST /api/notify/silences` of a [`SilenceRequest`] | the [`Silence`] |
-//! | `POST /api/notify/unsilence` of an [`UnsilenceRequest`] | the [`Silence`] that has ended |
 
 use crate::Notifier;
 use crate::decide::{Notice, SendFailure, Silence};
-use axum::body::Bytes;
 use axum::extract::{Path, State};
-use axum::routing::{get, post};
 use axum::{Extension, Json};
 use regrow_api::access::RequestContext;
-use regrow_api::mount::{Api, Permission, name, read};
+use regrow_api::mount::{Api, Permission, name};
+use regrow_api::openapi::JsonBody;
 use regrow_api::wire::Refusal;
 use regrow_control::access::Asked;
 use regrow_model::duration::Span;
 use regrow_model::{Kind, Name, Ref, Time};
 use regrow_node::clock::now;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
 const PERMISSIONS: &[Permission] = &[("/api/notify/*", |request| Asked::Objects(request.access(), Kind::Cluster))];
 
 /// The state of a target.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct TargetStatus {
     /// Its name.
     pub name: Name,
@@ -42,7 +34,7 @@ pub struct TargetStatus {
 }
 
 /// Asks for a [`Silence`].
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SilenceRequest {
     /// The cluster stands for all objects.
@@ -56,7 +48,7 @@ pub struct SilenceRequest {
 }
 
 /// Ends a [`Silence`] early.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct UnsilenceRequest {
     /// The object of the silence.
@@ -67,10 +59,11 @@ type Backend = State<Arc<Notifier>>;
 
 pub(crate) fn api(notifications: Arc<Notifier>) -> Api {
     Api::new("/api/notify", PERMISSIONS)
-        .route("/api/notify", get(targets))
-        .route("/api/notify/{target}/test", post(test))
-        .route("/api/notify/silences", get(silences).post(silence))
-        .route("/api/notify/unsilence", post(unsilence))
+        .get("/api/notify", "The targets of notifications, with their open incidents.", targets)
+        .post("/api/notify/{target}/test", "Sends a test message to a target.", test)
+        .get("/api/notify/silences", "The silences that have not ended.", silences)
+        .post("/api/notify/silences", "Silences the incidents of an object for some time.", silence)
+        .post("/api/notify/unsilence", "Ends a silence.", unsilence)
         .with_state(notifications)
 }
 
@@ -82,12 +75,16 @@ async fn silences(backend: Backend) -> Result<Json<Vec<Silence>>, Refusal> {
     Ok(Json(backend.read_silences().await?.1.active(now()).cloned().collect()))
 }
 
-async fn silence(backend: Backend, context: Extension<RequestContext>, body: Bytes) -> Result<Json<Silence>, Refusal> {
-    Ok(Json(backend.silence(read(body)?, context.caller().name().to_owned()).await?))
+async fn silence(
+    backend: Backend,
+    context: Extension<RequestContext>,
+    body: JsonBody<SilenceRequest>,
+) -> Result<Json<Silence>, Refusal> {
+    Ok(Json(backend.silence(body.read()?, context.caller().name().to_owned()).await?))
 }
 
-async fn unsilence(backend: Backend, body: Bytes) -> Result<Json<Silence>, Refusal> {
-    let UnsilenceRequest { object } = read(body)?;
+async fn unsilence(backend: Backend, body: JsonBody<UnsilenceRequest>) -> Result<Json<Silence>, Refusal> {
+    let UnsilenceRequest { object } = body.read()?;
     Ok(Json(backend.unsilence(object).await?))
 }
 

@@ -1,11 +1,4 @@
-//! | route | answer |
-//! |---|---|
-//! | `GET /api/routes` | a list of [`RouteStatus`] |
-//! | `GET /api/routes/traffic`, `/api/routes/traffic/own` | the [`Traffic`] of all nodes, or of this one |
-//! | `POST /api/routes/history`, `/api/routes/history/own` of a [`HistoryRequest`] | the [`History`] of all nodes, or of this one |
-//! | `GET /api/routes/counters/{group}` | for the leader: this node's counters of a group's servers |
-//! | `GET /api/routes/authority` | the certificate of the authority for private names, as a string |
-//! | `POST /api/routes/retry` | the domains whose certificates or records in DNS are tried again now |
+//! The routes below `/api/routes`.
 
 use crate::decide::canary::Reading;
 use crate::decide::renewal;
@@ -13,10 +6,10 @@ use crate::state::submit;
 use crate::wire::{AUTHORITY, COUNTERS, HISTORY, OWN_HISTORY, OWN_TRAFFIC, RETRY, ROUTES, TRAFFIC};
 use crate::{History, HistoryRequest, Proxy, Traffic};
 use axum::Json;
-use axum::body::Bytes;
 use axum::extract::{Path, State};
-use axum::routing::{get, post};
-use regrow_api::mount::{Api, Permission, not_found, read, usage};
+use axum::http::Method;
+use regrow_api::mount::{Api, Permission, not_found, usage};
+use regrow_api::openapi::JsonBody;
 use regrow_api::wire::Refusal;
 use regrow_control::access::{Access, Asked};
 use regrow_control::features::route::{self, Request, RouteStatus};
@@ -37,14 +30,14 @@ type Backend = State<Arc<Proxy>>;
 
 pub(crate) fn api(proxy: Arc<Proxy>) -> Api {
     Api::new(ROUTES, PERMISSIONS)
-        .route(ROUTES, get(routes))
-        .route(TRAFFIC, get(traffic))
-        .route(OWN_TRAFFIC, get(async |proxy: Backend| Json(proxy.own_traffic().await)))
-        .route(HISTORY, post(history))
-        .route(OWN_HISTORY, post(own_history))
-        .route(&format!("{COUNTERS}/{{group}}"), get(counters))
-        .route(AUTHORITY, get(authority))
-        .route(RETRY, post(retry))
+        .get(ROUTES, "The routes, with their certificates and their problems.", routes)
+        .get(TRAFFIC, "The requests, errors and latency of the last hour, summed over all nodes.", traffic)
+        .internal(Method::GET, OWN_TRAFFIC, "The traffic of this node.", own_traffic)
+        .post(HISTORY, "The traffic of some routes over up to a week, summed over all nodes.", history)
+        .internal(Method::POST, OWN_HISTORY, "The history of this node.", own_history)
+        .internal(Method::GET, &format!("{COUNTERS}/{{group}}"), "This node's counters of a group's canary.", counters)
+        .get(AUTHORITY, "The certificate of the CA for private domains.", authority)
+        .post(RETRY, "Tries failed certificates and DNS records again now, and names their domains.", retry)
         .with_state(proxy)
 }
 
@@ -56,16 +49,20 @@ async fn traffic(proxy: Backend) -> Result<Json<Traffic>, Refusal> {
     Ok(Json(proxy.traffic().await?))
 }
 
-async fn history(proxy: Backend, body: Bytes) -> Result<Json<History>, Refusal> {
+async fn own_traffic(proxy: Backend) -> Json<Traffic> {
+    Json(proxy.own_traffic().await)
+}
+
+async fn history(proxy: Backend, body: JsonBody<HistoryRequest>) -> Result<Json<History>, Refusal> {
     Ok(Json(proxy.history(&history_request(body)?).await?))
 }
 
-async fn own_history(proxy: Backend, body: Bytes) -> Result<Json<History>, Refusal> {
+async fn own_history(proxy: Backend, body: JsonBody<HistoryRequest>) -> Result<Json<History>, Refusal> {
     Ok(Json(proxy.own_history(history_request(body)?).await?))
 }
 
-fn history_request(body: Bytes) -> Result<HistoryRequest, Refusal> {
-    let request: HistoryRequest = read(body)?;
+fn history_request(body: JsonBody<HistoryRequest>) -> Result<HistoryRequest, Refusal> {
+    let request: HistoryRequest = body.read()?;
     if request.routes.len() > HISTORY_ROUTES_MAX {
         return Err(usage(format!("ask for at most {HISTORY_ROUTES_MAX} routes at a time")));
     }

@@ -5,7 +5,7 @@ use crate::session;
 use axum::Extension;
 use axum::body::Body;
 use axum::extract::{Path, State};
-use axum::routing::put;
+use axum::http::Method;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use regrow_agent::api::app_access::Deployer;
 use regrow_agent::{Agent, other_agents, task};
@@ -30,7 +30,14 @@ const SESSIONS_MAX: usize = 256;
 static SESSIONS: Semaphore = Semaphore::const_new(SESSIONS_MAX);
 
 pub(crate) fn api(agent: Agent) -> Api {
-    Api::new(SHELLS, PERMISSIONS).route("/api/shells/{group}", put(open)).with_state(agent)
+    Api::new(SHELLS, PERMISSIONS)
+        .internal(
+            Method::PUT,
+            "/api/shells/{group}",
+            "Runs a command in a group. Both bodies are streams of frames.",
+            open,
+        )
+        .with_state(agent)
 }
 
 async fn open(

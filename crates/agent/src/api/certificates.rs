@@ -4,9 +4,11 @@ use crate::other_agents::refused;
 use axum::Json;
 use axum::body::Bytes;
 use axum::extract::State;
+use axum::http::Method;
 use axum::routing::post;
 use regrow_api::AgentError;
 use regrow_api::mount::{Api, Permission, read};
+use regrow_api::openapi::Route;
 use regrow_api::wire::Refusal;
 use regrow_client::keys::{Folder, now, renewal};
 use regrow_control::access::Asked;
@@ -28,7 +30,12 @@ pub(crate) struct Certificate {
 type Keys = Arc<Mutex<Folder>>;
 
 pub(crate) fn api(folder: Folder) -> Api {
-    Api::new("/api/certificates", PERMISSIONS).route(RENEW, post(renew)).with_state(Keys::new(Mutex::new(folder)))
+    Api::new("/api/certificates", PERMISSIONS)
+        .with(
+            Route::internal(RENEW, "Renews a node's certificate, which is the credential.", Method::POST, post(renew))
+                .without_credentials(),
+        )
+        .with_state(Keys::new(Mutex::new(folder)))
 }
 
 async fn renew(State(keys): State<Keys>, body: Bytes) -> Result<Json<Certificate>, Refusal> {

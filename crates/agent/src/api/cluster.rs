@@ -1,43 +1,17 @@
 //! The agent over HTTP: what the command line uses.
-//!
-//! | request | response |
-//! |---|---|
-//! | `GET /api/status` | [`regrow_control::status::Status`] |
-//! | `GET /api/services` | the services of the status that the caller may see |
-//! | `GET /api/hosts` | [`ClusterHosts`] |
-//! | `GET /api/usage?node=` | what nodes and instances use: [`regrow_control::status::usage::Usage`] |
-//! | `GET /api/plan` | what the agent would do now: [`Applied`] |
-//! | `POST /api/plan` of a [`Bundle`] | what applying it would do: [`Applied`] |
-//! | `POST /api/apply` of a [`Bundle`] | [`Applied`] |
-//! | `POST /api/groups/{name}/scale` of a [`Scale`], `…/replace` of a [`Replace`], `…/restart`, `…/promote`, `…/abort` | [`Applied`] |
-//! | `POST /api/instances/{id}/restart`, `…/move` of a [`Move`] | [`Applied`] |
-//! | `GET /api/nodes/{name}/drain` | what draining it does to each instance there: a list of [`Drained`] |
-//! | `POST /api/nodes/{name}/drain` of a [`NodeOrder`], `…/leave`, `…/stop`, `…/ready` | [`Applied`] |
-//! | `POST /api/nodes/{name}/tags` of names and values for a worker; `null` removes a tag | [`Applied`] |
-//! | `POST /api/store/members` of a [`Replicate`] | [`Applied`] |
-//! | `POST /api/store/members/plan` of a [`Replicate`] | the members that it would order: a list of [`StoreMember`] |
-//! | `POST /api/store/members/{node}/replace` | [`Applied`] |
-//! | `POST /api/pause` of a [`Pause`], `/api/resume`, `/api/halt` | [`Applied`] |
-//! | `GET /api/explain/{kind}/{name}` | [`regrow_control::explain::Explanation`] |
-//! | `GET /api/templates/{name}` | [`regrow_api::wire::RenderedTemplate`] |
-//! | `GET /api/events?last=&follow=&object=&cause=` | a JSON object a line |
-//! | `GET /api/instances/{id}/logs?tail=&follow=&since=&grep=&node=` | a JSON object a line |
-//! | `GET /api/groups/{name}/logs?…` | the same for all instances of a group |
-//! | `GET /api/health?node=` | `ok`, unless this is another node |
-//!
-//! A refusal is a [`Refusal`] with the HTTP status of its kind.
 
 use super::app_access::{self, AppObjects, may_read, may_use};
 use crate::Agent;
-use axum::body::Bytes;
 use axum::extract::{Path, Query, State};
 use axum::http::HeaderMap;
+use axum::http::StatusCode;
 use axum::response::Response;
-use axum::routing::{get, post};
 use axum::{Extension, Json};
 use regrow_api::access::{Caller, RequestContext};
 use regrow_api::answer::OutputOf;
-use regrow_api::mount::{Api, Permission, RequestLine, lines, name, read, usage, via_worker};
+use regrow_api::mount::{Api, Permission, RequestLine, lines, name, usage, via_worker};
+use regrow_api::openapi::LINES;
+use regrow_api::openapi::{JsonBody, Route, Shape};
 use regrow_api::wire::{
     Applied, Bundle, EventsQuery, LogsQuery, Move, NodeOrder, Pause, Refusal, Replace, Replicate, Scale, UsageQuery,
 };
@@ -50,7 +24,9 @@ use regrow_control::reconcile::{Command, Restart};
 use regrow_control::status::hosts::ClusterHosts;
 use regrow_control::status::{Drained, ServiceStatus, Status};
 use regrow_model::desired::{NodeGoal, StoreMember};
+use regrow_model::event::Event;
 use regrow_model::{CauseId, InstanceId, Kind, Ref};
+use schemars::{Schema, SchemaGenerator, json_schema};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::sync::Semaphore;
@@ -127,36 +103,57 @@ fn kind(word: &str) -> Option<Kind> {
 /// The API of an agent.
 pub fn api(agent: Agent) -> Api {
     Api::new("/api", PERMISSIONS)
-        .route("/api/health", get(health))
-        .route("/api/status", get(status))
-        .route("/api/services", get(services))
-        .route("/api/hosts", get(hosts))
-        .route("/api/usage", get(usage_of_nodes))
-        .route("/api/plan", get(plan).post(preview))
-        .route("/api/apply", post(apply_bundle))
-        .route("/api/groups/{name}/scale", post(scale))
-        .route("/api/groups/{name}/replace", post(replace))
-        .route("/api/groups/{name}/restart", post(restart_group))
-        .route("/api/groups/{name}/promote", decide(canary::Request::Promote))
-        .route("/api/groups/{name}/abort", decide(canary::Request::Abort))
-        .route("/api/groups/{name}/logs", get(group_logs))
-        .route("/api/instances/{id}/restart", post(restart_instance))
-        .route("/api/instances/{id}/move", post(move_instance))
-        .route("/api/instances/{id}/logs", get(logs))
-        .route("/api/nodes/{name}/drain", get(drained).post(drain))
-        .route("/api/nodes/{name}/leave", post(leave))
-        .route("/api/nodes/{name}/stop", post(stop))
-        .route("/api/nodes/{name}/ready", post(ready))
-        .route("/api/nodes/{name}/tags", post(tag))
-        .route("/api/store/members", post(replicate))
-        .route("/api/store/members/plan", post(plan_members))
-        .route("/api/store/members/{node}/replace", post(replace_member))
-        .route("/api/pause", post(pause))
-        .route("/api/resume", post(resume))
-        .route("/api/halt", post(halt))
-        .route("/api/explain/{kind}/{name}", get(explain))
-        .route("/api/templates/{name}", get(template))
-        .route("/api/events", get(events))
+        .with(
+            Route::get("/api/health", "`ok`. With `node`, only if this is that node.", health)
+                .query(Shape::Fields(&["node"]))
+                .without_credentials(),
+        )
+        .get("/api/status", "The state of the cluster, as `regrow status --json` prints it.", status)
+        .get("/api/services", "The services that the caller may see, with their endpoints.", services)
+        .get("/api/hosts", "The nodes and machines, for an inventory.", hosts)
+        .get("/api/usage", "The CPU, memory and disk that nodes and instances use.", usage_of_nodes)
+        .get("/api/plan", "The actions that the agent would take now.", plan)
+        .post("/api/plan", "The changes that applying a spec would make.", preview)
+        .post("/api/apply", "Applies the cluster's spec.", apply_bundle)
+        .post("/api/groups/{name}/scale", "Sets the size of a group.", scale)
+        .post("/api/groups/{name}/replace", "Replaces all instances of a group, step by step.", replace)
+        .post("/api/groups/{name}/restart", "Restarts the instances of a group, one after the other.", restart_group)
+        .with(decide(
+            "/api/groups/{name}/promote",
+            "Ends a group's canary early, and rolls the new version out.",
+            canary::Request::Promote,
+        ))
+        .with(decide("/api/groups/{name}/abort", "Stops a group's canary.", canary::Request::Abort))
+        .with(Route::get("/api/groups/{name}/logs", "The output of all instances of a group.", group_logs).answers(
+            StatusCode::OK,
+            LINES,
+            Shape::Of(output_line),
+        ))
+        .post("/api/instances/{id}/restart", "Restarts an instance.", restart_instance)
+        .post("/api/instances/{id}/move", "Moves an instance without data to another node.", move_instance)
+        .with(Route::get("/api/instances/{id}/logs", "The output of an instance.", logs).answers(
+            StatusCode::OK,
+            LINES,
+            Shape::Of(output_line),
+        ))
+        .get("/api/nodes/{name}/drain", "The effect of draining a node on each of its instances.", drained)
+        .post("/api/nodes/{name}/drain", "Moves the instances off a node, and schedules no new ones there.", drain)
+        .post("/api/nodes/{name}/leave", "Drains a node, and takes it out of the cluster.", leave)
+        .post("/api/nodes/{name}/stop", "Drains a node, and ends its agent.", stop)
+        .post("/api/nodes/{name}/ready", "Lets a drained node take instances again.", ready)
+        .post("/api/nodes/{name}/tags", "Sets the tags of a worker. `null` removes a tag.", tag)
+        .post("/api/store/members", "Replicates the store on several nodes.", replicate)
+        .post("/api/store/members/plan", "The members that such a request would start.", plan_members)
+        .post("/api/store/members/{node}/replace", "Replaces the store's member on a node.", replace_member)
+        .post("/api/pause", "Holds planned changes back.", pause)
+        .post("/api/resume", "Lets planned changes go on.", resume)
+        .post("/api/halt", "Stops all instances and all agents of the cluster, as `regrow down` does.", halt)
+        .get("/api/explain/{kind}/{name}", "Why an object is as it is.", explain)
+        .get("/api/templates/{name}", "A template as this node renders it.", template)
+        .with(
+            Route::get("/api/events", "The latest events, and with `follow` all further ones.", events)
+                .answers_lines::<Event>(),
+        )
         .with_state(agent)
 }
 
@@ -223,7 +220,11 @@ async fn plan(State(agent): State<Agent>) -> Answered<Applied> {
     Ok(Json(Applied::planned(Vec::new(), agent.plan().await?)))
 }
 
-async fn preview(State(agent): State<Agent>, context: Extension<RequestContext>, body: Bytes) -> Answered<Applied> {
+async fn preview(
+    State(agent): State<Agent>,
+    context: Extension<RequestContext>,
+    body: JsonBody<Bundle>,
+) -> Answered<Applied> {
     let limit = if context.caller().may_apply() { SizeLimit::FULL } else { SizeLimit::READER };
     // A small spec can expand to tens of megabytes. `apply` does not wait here.
     static TURN: Semaphore = Semaphore::const_new(1);
@@ -237,7 +238,11 @@ async fn preview(State(agent): State<Agent>, context: Extension<RequestContext>,
     Ok(Json(Applied::planned(differences, plan)))
 }
 
-async fn apply_bundle(State(agent): State<Agent>, context: Extension<RequestContext>, body: Bytes) -> Changed {
+async fn apply_bundle(
+    State(agent): State<Agent>,
+    context: Extension<RequestContext>,
+    body: JsonBody<Bundle>,
+) -> Changed {
     let resolved = resolve(body, SizeLimit::FULL).await?;
     may_apply(&context, &agent, &resolved).await?;
     for check in agent.spec_checks.get().into_iter().flatten() {
@@ -246,15 +251,13 @@ async fn apply_bundle(State(agent): State<Agent>, context: Extension<RequestCont
     command(&agent, Command::Apply(Box::new(resolved))).await
 }
 
-async fn scale(State(agent): State<Agent>, Path(group): Path<String>, body: Bytes) -> Changed {
-    let Scale { size } = read(body)?;
+async fn scale(State(agent): State<Agent>, Path(group): Path<String>, body: JsonBody<Scale>) -> Changed {
+    let Scale { size } = body.read()?;
     command(&agent, Command::Scale(name(&group)?, size)).await
 }
 
-async fn replace(State(agent): State<Agent>, Path(group): Path<String>, body: Bytes) -> Changed {
-    // The body is optional.
-    let replace: Option<Replace> = if body.is_empty() { None } else { read(body)? };
-    let Replace { pull } = replace.unwrap_or_default();
+async fn replace(State(agent): State<Agent>, Path(group): Path<String>, body: JsonBody<Replace>) -> Changed {
+    let Replace { pull } = body.read_or_default()?;
     command(&agent, Command::Replace { group: name(&group)?, pull, pinned: None }).await
 }
 
@@ -262,18 +265,22 @@ async fn restart_group(State(agent): State<Agent>, Path(group): Path<String>) ->
     command(&agent, Command::Restart(Restart::Group(name(&group)?))).await
 }
 
-fn decide(request: canary::Request) -> axum::routing::MethodRouter<Agent> {
-    post(async move |State(agent): State<Agent>, context: Extension<RequestContext>, Path(group): Path<String>| {
-        command(&agent, by(&context, Command::Canary(name(&group)?, request))).await
-    })
+fn decide(path: &str, summary: &'static str, request: canary::Request) -> Route<Agent> {
+    Route::post(
+        path,
+        summary,
+        async move |State(agent): State<Agent>, context: Extension<RequestContext>, Path(group): Path<String>| {
+            command(&agent, by(&context, Command::Canary(name(&group)?, request))).await
+        },
+    )
 }
 
 async fn restart_instance(State(agent): State<Agent>, Path(id): Path<String>) -> Changed {
     command(&agent, Command::Restart(Restart::Instance(instance(&id)?))).await
 }
 
-async fn move_instance(State(agent): State<Agent>, Path(id): Path<String>, body: Bytes) -> Changed {
-    let Move { node } = read(body)?;
+async fn move_instance(State(agent): State<Agent>, Path(id): Path<String>, body: JsonBody<Move>) -> Changed {
+    let Move { node } = body.read()?;
     command(&agent, Command::Move { instance: instance(&id)?, node }).await
 }
 
@@ -281,43 +288,47 @@ async fn drained(State(agent): State<Agent>, Path(node): Path<String>) -> Answer
     Ok(Json(agent.drained(name(&node)?).await?))
 }
 
-async fn drain(state: State<Agent>, node: Path<String>, body: Bytes) -> Changed {
+async fn drain(state: State<Agent>, node: Path<String>, body: JsonBody<NodeOrder>) -> Changed {
     node_goal(state, node, Some(NodeGoal::Drain), body).await
 }
 
-async fn leave(state: State<Agent>, node: Path<String>, body: Bytes) -> Changed {
+async fn leave(state: State<Agent>, node: Path<String>, body: JsonBody<NodeOrder>) -> Changed {
     node_goal(state, node, Some(NodeGoal::Leave), body).await
 }
 
-async fn stop(state: State<Agent>, node: Path<String>, body: Bytes) -> Changed {
+async fn stop(state: State<Agent>, node: Path<String>, body: JsonBody<NodeOrder>) -> Changed {
     node_goal(state, node, Some(NodeGoal::Stop), body).await
 }
 
-async fn ready(state: State<Agent>, node: Path<String>, body: Bytes) -> Changed {
+async fn ready(state: State<Agent>, node: Path<String>, body: JsonBody<NodeOrder>) -> Changed {
     node_goal(state, node, None, body).await
 }
 
-async fn tag(State(agent): State<Agent>, Path(node): Path<String>, body: Bytes) -> Changed {
-    command(&agent, Command::Tag(name(&node)?, read(body)?)).await
+async fn tag(
+    State(agent): State<Agent>,
+    Path(node): Path<String>,
+    body: JsonBody<BTreeMap<String, Option<String>>>,
+) -> Changed {
+    command(&agent, Command::Tag(name(&node)?, body.read()?)).await
 }
 
 async fn node_goal(
     State(agent): State<Agent>,
     Path(node): Path<String>,
     goal: Option<NodeGoal>,
-    body: Bytes,
+    body: JsonBody<NodeOrder>,
 ) -> Changed {
-    let NodeOrder { why } = read(body)?;
+    let NodeOrder { why } = body.read()?;
     command(&agent, Command::NodeGoal { node: name(&node)?, goal, why }).await
 }
 
-async fn replicate(State(agent): State<Agent>, body: Bytes) -> Changed {
-    let wanted: Replicate = read(body)?;
+async fn replicate(State(agent): State<Agent>, body: JsonBody<Replicate>) -> Changed {
+    let wanted: Replicate = body.read()?;
     command(&agent, Command::Replicate((wanted.members > 0).then(|| replication(wanted)))).await
 }
 
-async fn plan_members(State(agent): State<Agent>, body: Bytes) -> Answered<Vec<StoreMember>> {
-    Ok(Json(agent.store_members(replication(read(body)?)).await?))
+async fn plan_members(State(agent): State<Agent>, body: JsonBody<Replicate>) -> Answered<Vec<StoreMember>> {
+    Ok(Json(agent.store_members(replication(body.read()?)).await?))
 }
 
 async fn replace_member(State(agent): State<Agent>, Path(node): Path<String>) -> Changed {
@@ -334,8 +345,8 @@ fn replication(wanted: Replicate) -> Replication {
     Replication { size: members, nodes, without, client_port, peer_port }
 }
 
-async fn pause(State(agent): State<Agent>, body: Bytes) -> Changed {
-    let Pause { why, seconds } = read(body)?;
+async fn pause(State(agent): State<Agent>, body: JsonBody<Pause>) -> Changed {
+    let Pause { why, seconds } = body.read()?;
     command(&agent, Command::Pause { why, length: seconds.map(Duration::from_secs) }).await
 }
 
@@ -409,6 +420,18 @@ async fn group_logs(
     Ok(lines(agent.logs(OutputOf::Group(group), query).await?))
 }
 
+fn output_line(_: &mut SchemaGenerator) -> Schema {
+    json_schema!({
+        "type": "object",
+        "properties": {
+            "ts": {"type": "string", "description": "When it was written, by RFC 3339."},
+            "stream": {"enum": ["stdout", "stderr", "regrow"], "description": "`regrow` is for the agent's own remarks."},
+            "line": {"type": "string", "description": "Its text."},
+            "instance": {"type": "string", "description": "In the output of a group, the instance that wrote it."},
+        },
+    })
+}
+
 /// A command whose events name the caller.
 pub fn by(context: &RequestContext, command: Command) -> Command {
     Command::By(context.caller().name().to_string(), Box::new(command))
@@ -429,9 +452,9 @@ pub async fn command(agent: &Agent, command: Command) -> Changed {
 }
 
 /// On a thread of its own, because a large spec takes long.
-async fn resolve(body: Bytes, limit: SizeLimit) -> Result<Resolved, Refusal> {
+async fn resolve(body: JsonBody<Bundle>, limit: SizeLimit) -> Result<Resolved, Refusal> {
     let resolved = tokio::task::spawn_blocking(move || {
-        let bundle: Bundle = read(body)?;
+        let bundle: Bundle = body.read()?;
         bundle.resolve_within(limit).map_err(|errors| usage(errors.render(&bundle.files, false)))
     });
     resolved.await.map_err(|error| usage(format!("cannot read the spec: {error}")))?

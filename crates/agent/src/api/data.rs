@@ -1,19 +1,14 @@
 //! The data of instances.
-//!
-//! | request | response |
-//! |---|---|
-//! | `GET /api/data` | a [`DataList`] |
-//! | `POST /api/data/instances/{id}/accept`, `…/forget` | [`regrow_api::wire::Applied`] |
-//! | `POST /api/data/nodes/{node}/sizes` of locations, between agents | the bytes of each that can be measured |
 
 use super::cluster::{Changed, by, command, instance};
 use crate::{Agent, other_agents};
 use axum::body::Bytes;
 use axum::extract::{Path, State};
-use axum::routing::{MethodRouter, get, post};
+use axum::http::Method;
 use axum::{Extension, Json};
 use regrow_api::access::RequestContext;
 use regrow_api::mount::{Api, Permission, name, read};
+use regrow_api::openapi::Route;
 use regrow_api::wire::DataList;
 use regrow_api::wire::Refusal;
 use regrow_client::connection::Client;
@@ -43,10 +38,18 @@ type Sizes = BTreeMap<String, u64>;
 /// The API of the instances' data.
 pub fn api(agent: Agent) -> Api {
     Api::new("/api/data", PERMISSIONS)
-        .route("/api/data", get(list))
-        .route("/api/data/instances/{id}/accept", decide(Request::Accept))
-        .route("/api/data/instances/{id}/forget", decide(Request::Forget))
-        .route("/api/data/nodes/{node}/sizes", post(sizes))
+        .get("/api/data", "The folders, files and volumes of instances, also orphaned ones.", list)
+        .with(decide(
+            "/api/data/instances/{id}/accept",
+            "Lets an instance start on the data that it finds.",
+            Request::Accept,
+        ))
+        .with(decide(
+            "/api/data/instances/{id}/forget",
+            "Removes an instance's orphaned data from the list. No file is deleted.",
+            Request::Forget,
+        ))
+        .internal(Method::POST, "/api/data/nodes/{node}/sizes", "Measures data on this node.", sizes)
         .with_state(agent)
 }
 
@@ -97,8 +100,10 @@ async fn measure(agent: &Agent, locations: Vec<String>) -> Sizes {
     sizes
 }
 
-fn decide(request: Request) -> MethodRouter<Agent> {
-    post(
+fn decide(path: &str, summary: &'static str, request: Request) -> Route<Agent> {
+    Route::post(
+        path,
+        summary,
         async move |State(agent): State<Agent>,
                     context: Extension<RequestContext>,
                     Path(id): Path<String>|

@@ -4,7 +4,6 @@ use super::docker::Addressee;
 use crate::doctor::DoctorApi;
 use axum::Json;
 use axum::extract::State;
-use axum::routing::get;
 use regrow_api::mount::{Api, Permission};
 use regrow_api::wire::Refusal;
 use regrow_control::access::{Access, Asked};
@@ -17,8 +16,8 @@ const PERMISSIONS: &[Permission] = &[("/api/doctor/*", |_| Asked::Objects(Access
 
 pub(crate) fn api(doctor: Arc<DoctorApi>) -> Api {
     Api::new("/api/doctor", PERMISSIONS)
-        .route("/api/doctor/nodes/{node}/findings", get(findings))
-        .route("/api/doctor/nodes/{node}/tasks", get(tasks))
+        .get("/api/doctor/nodes/{node}/findings", "The results of `regrow doctor` on a node.", findings)
+        .get("/api/doctor/nodes/{node}/tasks", "The state of a node's background tasks.", tasks)
         .with_state(doctor)
 }
 

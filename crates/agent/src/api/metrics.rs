@@ -2,10 +2,11 @@
 
 use crate::Agent;
 use axum::extract::State;
+use axum::http::StatusCode;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
 use regrow_api::mount::{Api, Permission};
+use regrow_api::openapi::{Route, Shape};
 use regrow_api::wire::Refusal;
 use regrow_control::access::Asked;
 use regrow_control::metrics::CONTENT_TYPE;
@@ -15,7 +16,10 @@ const PERMISSIONS: &[Permission] = &[("/metrics", |_| Asked::Overview(Kind::Clus
 
 /// The API of metrics.
 pub fn api(metrics: Agent) -> Api {
-    Api::new("/metrics", PERMISSIONS).route("/metrics", get(page)).with_state(metrics)
+    let route = Route::get("/metrics", "This node's metrics, for Prometheus.", page);
+    Api::new("/metrics", PERMISSIONS)
+        .with(route.answers(StatusCode::OK, "text/plain", Shape::of::<String>()))
+        .with_state(metrics)
 }
 
 async fn page(State(metrics): State<Agent>) -> Result<Response, Refusal> {

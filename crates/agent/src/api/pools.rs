@@ -1,22 +1,17 @@
 //! Address pools over HTTP.
-//!
-//! | request | response |
-//! |---|---|
-//! | `GET /api/pools`, `GET /api/pools/{name}` | [`PoolStatus`] |
-//! | `POST /api/pools/{name}/claim`, `/release` with a [`Holder`] | the [`PoolStatus`] after the change |
 
 use crate::Agent;
-use axum::body::Bytes;
 use axum::extract::{Path, State};
-use axum::routing::{MethodRouter, get, post};
 use axum::{Extension, Json};
 use regrow_api::AgentError;
-use regrow_api::mount::{Api, Permission, name, not_found, read};
+use regrow_api::mount::{Api, Permission, name, not_found};
+use regrow_api::openapi::{JsonBody, Route};
 use regrow_api::wire::Refusal;
 use regrow_control::access::Asked;
 use regrow_control::features::pool::{PoolError, PoolStatus, Request};
 use regrow_control::reconcile::Command;
 use regrow_model::{CauseId, Kind, Name};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -27,7 +22,7 @@ const LOOKS: (u32, Duration) = (250, Duration::from_millis(20));
 type Shared = Agent;
 
 /// The body of a claim or a release.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Holder {
     /// For elastic IPs the id of an instance; otherwise any name.
@@ -39,10 +34,10 @@ pub(crate) fn api(agent: Shared) -> Api {
     let one =
         async |State(agent): State<Shared>, Path(pool): Path<String>| status(&agent, &name(&pool)?).await.map(Json);
     Api::new("/api/pools", PERMISSIONS)
-        .route("/api/pools", get(list))
-        .route("/api/pools/{name}", get(one))
-        .route("/api/pools/{name}/claim", route(Request::Claim))
-        .route("/api/pools/{name}/release", route(Request::Release))
+        .get("/api/pools", "The pools of addresses, with their holders.", list)
+        .get("/api/pools/{name}", "One pool.", one)
+        .with(route("/api/pools/{name}/claim", "Gives an address of a pool to a holder.", Request::Claim))
+        .with(route("/api/pools/{name}/release", "Returns a holder's address to its pool.", Request::Release))
         .with_state(agent)
 }
 
@@ -65,10 +60,14 @@ pub async fn change(agent: &Agent, pool: &Name, request: Request) -> Result<Caus
         .into())
 }
 
-fn route(request: fn(String) -> Request) -> MethodRouter<Shared> {
-    post(move |State(agent): State<Shared>, Path(pool): Path<String>, body: Bytes| async move {
-        let (pool, Holder { holder }) = (name(&pool)?, read(body)?);
-        let cause = change(&agent, &pool, request(holder)).await?;
-        Ok::<_, Refusal>((Extension(cause), Json(status(&agent, &pool).await?)))
-    })
+fn route(path: &str, summary: &'static str, request: fn(String) -> Request) -> Route<Shared> {
+    Route::post(
+        path,
+        summary,
+        move |State(agent): State<Shared>, Path(pool): Path<String>, body: JsonBody<Holder>| async move {
+            let (pool, Holder { holder }) = (name(&pool)?, body.read()?);
+            let cause = change(&agent, &pool, request(holder)).await?;
+            Ok::<_, Refusal>((Extension(cause), Json(status(&agent, &pool).await?)))
+        },
+    )
 }

@@ -1,25 +1,16 @@
 //! Secrets over HTTP. No route returns a value.
-//!
-//! | request | response |
-//! |---|---|
-//! | `GET /api/secrets` | [`SecretsStatus`] |
-//! | `POST /api/secrets` with [`SetSecrets`] | a list of [`SetSecret`] |
-//! | `POST /api/secrets/{name}/restore` with [`RestoreSecret`] | the same |
-//! | `POST /api/secrets/{name}/remove` | as for `/api/apply` |
-//! | `POST /api/secrets/rotate` with [`Rotate`] | [`Rotated`] |
 
 use super::app_access::may_use;
 use super::cluster::{Changed, command};
 use crate::Agent;
 use crate::secrets::SecretsApi;
-use axum::body::Bytes;
 use axum::extract::{Path, State};
-use axum::routing::{get, post};
 use axum::{Extension, Json};
 use regrow_api::access::RequestContext;
-use regrow_api::mount::{Api, Permission, name, read, usage};
+use regrow_api::mount::{Api, Permission, name, usage};
+use regrow_api::openapi::JsonBody;
 use regrow_api::wire::Refusal;
-use regrow_api::wire::secrets::{RestoreSecret, Rotated, SetSecret, SetSecrets};
+use regrow_api::wire::secrets::{RestoreSecret, Rotate, Rotated, SetSecret, SetSecrets};
 use regrow_control::access::Asked;
 use regrow_control::features::secret::{Request, SecretsStatus};
 use regrow_control::reconcile::Command;
@@ -36,10 +27,11 @@ type Backend = State<(Arc<SecretsApi>, Agent)>;
 
 pub(crate) fn api(secrets: Arc<SecretsApi>, agent: Agent) -> Api {
     Api::new("/api/secrets", PERMISSIONS)
-        .route("/api/secrets", get(status).post(set))
-        .route("/api/secrets/{name}/restore", post(restore))
-        .route("/api/secrets/{name}/remove", post(remove))
-        .route("/api/secrets/rotate", post(rotate))
+        .get("/api/secrets", "The secrets with their versions and their users, without values.", status)
+        .post("/api/secrets", "Sets secrets.", set)
+        .post("/api/secrets/{name}/restore", "Gives a secret an earlier value again.", restore)
+        .post("/api/secrets/{name}/remove", "Removes a secret.", remove)
+        .post("/api/secrets/rotate", "Encrypts the data keys with the newest master key.", rotate)
         .with_state((secrets, agent))
 }
 
@@ -50,11 +42,10 @@ async fn status(State((secrets, _)): Backend) -> Result<Json<SecretsStatus>, Ref
 async fn set(
     State((secrets, _)): Backend,
     context: Extension<RequestContext>,
-    body: Bytes,
+    body: JsonBody<SetSecrets>,
 ) -> Result<(Option<Extension<CauseId>>, Json<Vec<SetSecret>>), Refusal> {
-    // The parser's own error would quote a value.
-    let malformed = |_| usage(r#"send {"values": {"NAME": "TEXT"}}, with names of a-z, 0-9, `-` and `_`"#.to_owned());
-    let request: SetSecrets = serde_json::from_slice(&body).map_err(malformed)?;
+    let malformed = || usage(r#"send {"values": {"NAME": "TEXT"}}, with names of a-z, 0-9, `-` and `_`"#.to_owned());
+    let request = body.read_secret().ok_or_else(malformed)?;
     request.values.keys().try_for_each(|name| may_use(&context, name.as_str()))?;
     let (results, cause) = secrets.set(request).await?;
     Ok((cause.map(Extension), Json(results)))
@@ -64,11 +55,11 @@ async fn restore(
     State((secrets, _)): Backend,
     context: Extension<RequestContext>,
     Path(secret): Path<String>,
-    body: Bytes,
+    body: JsonBody<RestoreSecret>,
 ) -> Result<(Option<Extension<CauseId>>, Json<Vec<SetSecret>>), Refusal> {
     let name = name(&secret)?;
     may_use(&context, name.as_str())?;
-    let request: RestoreSecret = read(body)?;
+    let request: RestoreSecret = body.read()?;
     let (results, cause) = secrets.restore(name, request).await?;
     Ok((cause.map(Extension), Json(results)))
 }
@@ -79,6 +70,6 @@ async fn remove(State((_, agent)): Backend, context: Extension<RequestContext>, 
     command(&agent, Command::Secret(Box::new(Request::Remove(name)))).await
 }
 
-async fn rotate(State((secrets, _)): Backend, body: Bytes) -> Result<Json<Rotated>, Refusal> {
-    Ok(Json(secrets.rotate(read(body)?).await?))
+async fn rotate(State((secrets, _)): Backend, body: JsonBody<Rotate>) -> Result<Json<Rotated>, Refusal> {
+    Ok(Json(secrets.rotate(body.read()?).await?))
 }

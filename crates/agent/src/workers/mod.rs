@@ -18,6 +18,7 @@ pub(crate) use outboxes::{FeedRequest, Outboxes};
 
 use crate::uplink::wire::UPLINK;
 use crate::{Agent, Feature, Task};
+use axum::http::Method;
 use regrow_api::access::Guard;
 use regrow_api::mount::{Api, Permission};
 use regrow_control::access::Asked;
@@ -65,7 +66,11 @@ pub(crate) fn start(agent: &Agent, guard: &Guard, etcd: Option<String>) -> Featu
     });
     Feature {
         tasks: vec![Task::new("workers", workers.clone(), liveness::run).every(liveness::IDLE_PERIOD)],
-        apis: vec![Api::new(UPLINK, PERMISSIONS).route(UPLINK, axum::routing::put(session::open)).with_state(workers)],
+        apis: vec![
+            Api::new(UPLINK, PERMISSIONS)
+                .internal(Method::PUT, UPLINK, "The session of a worker with its control node.", session::open)
+                .with_state(workers),
+        ],
         ..Feature::default()
     }
 }

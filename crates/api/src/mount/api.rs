@@ -1,7 +1,10 @@
 //! An HTTP API as a value.
 
 use super::Permission;
+use crate::openapi::{DescribeHandler, Description, Route};
 use axum::Router;
+use axum::handler::Handler;
+use axum::http::Method;
 use axum::routing::MethodRouter;
 
 /// An HTTP API that is mounted beside others. `S`: the state that its handlers still need.
@@ -13,6 +16,7 @@ pub struct Api<S = ()> {
     dialect: Option<Dialect>,
     streams_bodies: bool,
     paths: Vec<String>,
+    descriptions: Vec<Description>,
     routes: Router<S>,
 }
 
@@ -61,6 +65,7 @@ impl<S: Clone + Send + Sync + 'static> Api<S> {
             dialect: None,
             streams_bodies: false,
             paths: Vec::new(),
+            descriptions: Vec::new(),
             routes: Router::new(),
         }
     }
@@ -85,29 +90,77 @@ impl<S: Clone + Send + Sync + 'static> Api<S> {
         Api { streams_bodies: true, ..self }
     }
 
-    /// Adds a route. `path`: whole, with the prefix, as axum writes it: `/api/groups/{name}/scale`.
+    /// Adds a `GET` that its handler's types describe. `path`: whole, with the prefix, as axum writes it: `/api/groups/{name}/logs`.
+    pub fn get<H, Args: 'static, Types>(self, path: &str, summary: &'static str, handler: H) -> Api<S>
+    where
+        H: Handler<Args, S> + DescribeHandler<Types>,
+    {
+        self.with(Route::get(path, summary, handler))
+    }
+
+    /// The same for a `POST`.
+    pub fn post<H, Args: 'static, Types>(self, path: &str, summary: &'static str, handler: H) -> Api<S>
+    where
+        H: Handler<Args, S> + DescribeHandler<Types>,
+    {
+        self.with(Route::post(path, summary, handler))
+    }
+
+    /// Adds a route that only agents and Regrow's own commands call.
+    pub fn internal<H: Handler<Args, S>, Args: 'static>(
+        self,
+        method: Method,
+        path: &str,
+        summary: &'static str,
+        handler: H,
+    ) -> Api<S> {
+        let filter = method.clone().try_into().expect("it is a common method");
+        self.with(Route::internal(path, summary, method, axum::routing::on(filter, handler)))
+    }
+
+    /// Adds a route with its description.
+    pub fn with(self, Route { description, handler }: Route<S>) -> Api<S> {
+        let mut api = self.route(&description.path, handler);
+        api.descriptions.push(description);
+        api
+    }
+
+    /// Adds a route that the OpenAPI document leaves out: a page for browsers, or another spelling of a path.
     pub fn route(mut self, path: &str, methods: MethodRouter<S>) -> Api<S> {
-        self.paths.push(path.to_owned());
+        if !self.paths.iter().any(|known| known == path) {
+            self.paths.push(path.to_owned());
+        }
         Api { routes: self.routes.route(path, methods), ..self }
+    }
+
+    /// Puts the routes so far into one section of the OpenAPI document.
+    pub fn tagged(mut self, tag: &'static str) -> Api<S> {
+        self.descriptions.iter_mut().for_each(|description| description.tag = Some(tag));
+        self
     }
 
     /// Gives the handlers their state.
     pub fn with_state(self, state: S) -> Api {
-        let Api { prefix, permissions, cross_origin, refusal_page, dialect, streams_bodies, paths, routes } = self;
         Api {
-            prefix,
-            permissions,
-            cross_origin,
-            refusal_page,
-            dialect,
-            streams_bodies,
-            paths,
-            routes: routes.with_state(state),
+            prefix: self.prefix,
+            permissions: self.permissions,
+            cross_origin: self.cross_origin,
+            refusal_page: self.refusal_page,
+            dialect: self.dialect,
+            streams_bodies: self.streams_bodies,
+            paths: self.paths,
+            descriptions: self.descriptions,
+            routes: self.routes.with_state(state),
         }
     }
 }
 
 impl Api {
+    /// Those of its routes that the OpenAPI document has.
+    pub fn descriptions(&self) -> &[Description] {
+        &self.descriptions
+    }
+
     /// The path prefix of its routes.
     pub fn prefix(&self) -> &'static str {
         self.prefix

@@ -6,7 +6,7 @@
 //! and a body has a largest size and time. No body is read before all of them have passed.
 //!
 //! **A new API** is a module with a function that returns an [`Api`], which its feature hands to the agent. A test fails for
-//! a route that no entry covers. Only administrators reach such a route.
+//! a route that no entry covers, or that has no [description](crate::openapi). Only administrators reach such a route.
 
 mod api;
 mod body;

@@ -1,10 +1,11 @@
 //! Requests and responses about members.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// A member in a list.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct MemberLine {
     /// Its name.
     pub name: String,
@@ -22,7 +23,7 @@ pub struct MemberLine {
 }
 
 /// A request to join a cluster.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct JoinRequest {
     /// Addresses of members, as `host[:port]`. Default port: 7946.
@@ -33,7 +34,7 @@ pub struct JoinRequest {
 }
 
 /// The result of a join.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct JoinResponse {
     /// Addresses at which a member answered.
     pub joined: Vec<String>,
@@ -42,7 +43,7 @@ pub struct JoinResponse {
 }
 
 /// A user event to send to all members.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct UserEvent {
     /// Its name.
@@ -56,7 +57,7 @@ pub struct UserEvent {
 }
 
 /// A query to the cluster.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct ClusterQuery {
     /// Its name.
@@ -76,7 +77,7 @@ pub struct ClusterQuery {
 }
 
 /// One line of the response to a query.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase", tag = "type")]
 pub enum QueryLine {
     /// A member has received the query.
@@ -94,7 +95,7 @@ pub enum QueryLine {
 }
 
 /// A change of the agent's own tags.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct TagsChange {
     /// Set these.
@@ -104,7 +105,7 @@ pub struct TagsChange {
 }
 
 /// A request to declare that a failed member has left.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ForceLeave {
     /// Its name.
@@ -115,7 +116,7 @@ pub struct ForceLeave {
 }
 
 /// A request to change or list the cluster's gossip keys.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct KeysRequest {
     /// `install`, `use`, `remove` or `list`.
@@ -126,7 +127,7 @@ pub struct KeysRequest {
 }
 
 /// The responses of the members.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct KeysResponse {
     /// Members that are alive.
     pub nodes: usize,
@@ -143,7 +144,7 @@ pub struct KeysResponse {
 }
 
 /// An estimated round-trip time.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Rtt {
     /// From this member.
     pub from: String,

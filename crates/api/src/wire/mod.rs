@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 pub const BODY_BYTES_MAX: usize = 64 << 20;
 
 /// A spec with the texts that it names, as the command line read them from disk.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Bundle {
     /// The folder that relative paths start from, absolute.
@@ -55,7 +55,7 @@ impl Bundle {
 }
 
 /// The result of a change, or of its preview.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Applied {
     /// The changes, object by object.
     pub differences: Vec<Difference>,
@@ -75,7 +75,7 @@ pub struct Applied {
 }
 
 /// One action of a plan.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct PlannedAction {
     /// The affected object, as `kind/name`.
     pub object: String,
@@ -86,7 +86,7 @@ pub struct PlannedAction {
 }
 
 /// An action that a rule holds back.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct HeldBack {
     /// The affected object, as `kind/name`.
     pub object: String,
@@ -123,7 +123,7 @@ impl Applied {
 }
 
 /// A new size.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Scale {
     /// How many.
@@ -131,7 +131,7 @@ pub struct Scale {
 }
 
 /// The options of a command for a node.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct NodeOrder {
     /// Why, for the people on duty.
@@ -140,7 +140,7 @@ pub struct NodeOrder {
 }
 
 /// Another node for an instance with data.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Move {
     /// The node.
@@ -148,7 +148,7 @@ pub struct Move {
 }
 
 /// The members that the store is to have.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Replicate {
     /// How many; 0 stops those that are not in use.
@@ -166,7 +166,7 @@ pub struct Replicate {
 }
 
 /// A pause of planned changes.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Pause {
     /// Why, for the people on duty.
@@ -177,7 +177,7 @@ pub struct Pause {
 }
 
 /// Selects events.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct EventsQuery {
     /// At most so many of the newest. Default 100, at most 10,000.
@@ -191,7 +191,7 @@ pub struct EventsQuery {
 }
 
 /// Selects output of an instance, or of each instance of a group.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct LogsQuery {
     /// At most so many of the newest lines that fit the rest. Default 100, or with `since` all; at most 100,000.
@@ -234,7 +234,7 @@ impl LogsQuery {
 }
 
 /// The options of the command to replace a group's instances.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Replace {
     /// Resolve the tag of its image again.
@@ -242,7 +242,7 @@ pub struct Replace {
 }
 
 /// Selects the nodes whose resource usage is reported.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct UsageQuery {
     /// Only this node. Default: all.
@@ -252,14 +252,14 @@ pub struct UsageQuery {
 }
 
 /// A template's files as they render now, and as they are on disk.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct RenderedTemplate {
     /// Its files.
     pub files: Vec<RenderedFile>,
 }
 
 /// One file of it.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct RenderedFile {
     /// Where it goes.
     pub destination: String,
@@ -271,7 +271,7 @@ pub struct RenderedFile {
 
 /// A request for a token.
 // Not `deny_unknown_fields`: it does not go with `flatten`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct TokenRequest {
     /// Its name.
     pub id: Name,
@@ -287,7 +287,7 @@ pub struct TokenRequest {
 }
 
 /// A new token.
-#[derive(Clone, Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize, JsonSchema)]
 pub struct CreatedToken {
     /// The secret. Only this response has it.
     pub token: String,
@@ -300,7 +300,7 @@ pub struct CreatedToken {
 }
 
 /// Whether a token is valid.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum TokenState {
     /// It is valid.
@@ -312,7 +312,7 @@ pub enum TokenState {
 }
 
 /// A token in a list.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct TokenLine {
     /// Its name.
     pub id: Name,
@@ -340,7 +340,7 @@ pub struct TokenLine {
 }
 
 /// Selects lines of the audit log.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct AuditQuery {
     /// At most so many of the newest. Default 100, at most 10,000.
@@ -415,7 +415,7 @@ impl RefusalKind {
 }
 
 /// All data of the cluster.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct DataList {
     /// By node and location.
     pub data: Vec<DataStatus>,

@@ -2,15 +2,17 @@
 
 use regrow_model::{Name, Ref};
 use regrow_text::Secret;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// New values.
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SetSecrets {
     /// By name: text of 1 byte to 64 KiB.
     #[serde(deserialize_with = "secret_values")]
+    #[schemars(with = "BTreeMap<Name, String>")]
     pub values: BTreeMap<Name, Secret>,
     /// Only say what would change.
     #[serde(default)]
@@ -18,7 +20,7 @@ pub struct SetSecrets {
 }
 
 /// The earlier value that a secret is to have again.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RestoreSecret {
     /// One of the kept versions.
@@ -29,7 +31,7 @@ pub struct RestoreSecret {
 }
 
 /// The result of setting one secret.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct SetSecret {
     /// Its name.
     pub name: Name,
@@ -42,7 +44,7 @@ pub struct SetSecret {
 }
 
 /// The options of a rotation.
-#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Rotate {
     /// Also add a data key for the values that are set from now on.
@@ -52,7 +54,7 @@ pub struct Rotate {
 }
 
 /// The result of a rotation.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Rotated {
     /// The id of the master key before.
     pub from: String,

@@ -4,11 +4,12 @@ use regrow_model::Name;
 use regrow_model::access::{Grant, Role, Scope};
 use regrow_model::app::Privileges;
 use regrow_model::spec::AppAccess;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// What a directory or an OpenID provider says of somebody.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Person {
     /// The name in the audit log.
     pub name: String,
@@ -32,7 +33,7 @@ pub struct Person {
 }
 
 /// A group that a person is in.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Membership {
     /// Its name.
     pub name: String,

@@ -2,10 +2,11 @@
 
 use regrow_model::event::EventKind;
 use regrow_model::{CauseId, Ref, Time};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// Why an object is as it is. [`std::fmt::Display`] writes it for people.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Explanation {
     /// The object that is explained.
     pub object: Ref,
@@ -27,7 +28,8 @@ impl Explanation {
 }
 
 /// One event of a chain.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "ExplanationStep")]
 pub struct Step {
     /// When.
     pub at: Time,

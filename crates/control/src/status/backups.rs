@@ -3,10 +3,11 @@
 use crate::features::backup;
 use regrow_model::observed::BackupFile;
 use regrow_model::{Name, Time, View};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The store's backups on a node.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct BackupStatus {
     /// The node.
     pub node: Name,

@@ -2,10 +2,11 @@
 
 use crate::features::group::room::Bookings;
 use regrow_model::{InstanceId, Name, View, spec};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// An instance on a node that is to be drained.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Drained {
     /// The instance.
     pub instance: InstanceId,
@@ -17,7 +18,7 @@ pub struct Drained {
 }
 
 /// What happens to an instance when its node is drained.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Effect {
     /// It moves to another node.

@@ -1,12 +1,13 @@
 //! The machines of the cluster, for inventories.
 
 use regrow_model::{Name, Standing, View};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
 /// A node, or a member of gossip without an agent.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct ClusterHost {
     /// Its IP address.
     pub address: String,

@@ -19,11 +19,12 @@ use crate::features::{Roster, condition, group, member};
 use regrow_model::observed::{Inputs, Phase};
 use regrow_model::primary::PrimaryState;
 use regrow_model::{Digest, Entry, Held, InstanceId, Key, Name, Revision, Standing, Time, View, desired, observed};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The cluster at a glance.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Status {
     /// The cluster's name; `None` before the first spec was applied.
     pub cluster: Option<Name>,
@@ -110,7 +111,7 @@ pub struct Status {
 }
 
 /// A record that an agent does not understand. It leaves the object as it is.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct UnknownRecord {
     /// Its key in the store.
     pub key: String,
@@ -119,7 +120,7 @@ pub struct UnknownRecord {
 }
 
 /// A store that does not answer an agent.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct StoreOutage {
     /// When it last answered.
     pub since: Time,
@@ -128,7 +129,7 @@ pub struct StoreOutage {
 }
 
 /// One word for the whole.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Overall {
     /// Nothing was applied yet.
@@ -142,7 +143,7 @@ pub enum Overall {
 }
 
 /// A node.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct NodeStatus {
     /// Its name.
     pub name: Name,
@@ -195,7 +196,7 @@ impl Status {
 }
 
 /// A member of gossip.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct MemberStatus {
     /// Its name.
     pub name: Name,
@@ -213,7 +214,7 @@ pub struct MemberStatus {
 }
 
 /// A group.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct GroupStatus {
     /// Its name.
     pub name: Name,
@@ -254,7 +255,7 @@ fn yes() -> bool {
 }
 
 /// A template on a node.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct TemplateStatus {
     /// Its name.
     pub name: Name,
@@ -271,7 +272,7 @@ pub struct TemplateStatus {
 }
 
 /// An action that is held back.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Waiting {
     /// The affected object, as `kind/name`.
     pub object: String,

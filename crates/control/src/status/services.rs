@@ -4,11 +4,12 @@ use crate::features::registry::{self, Endpoint};
 use regrow_model::observed::EndpointState;
 use regrow_model::registry::{Health, Id};
 use regrow_model::{InstanceId, Name, Time, View};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// A service.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct ServiceStatus {
     /// Its name.
     pub name: Name,
@@ -22,7 +23,7 @@ pub struct ServiceStatus {
 }
 
 /// The endpoint of an instance.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct EndpointStatus {
     /// The instance behind it.
     pub instance: InstanceId,
@@ -40,7 +41,7 @@ pub struct EndpointStatus {
 }
 
 /// A registered endpoint.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct RegisteredStatus {
     /// The name of its service, as it was registered.
     pub service: Id,

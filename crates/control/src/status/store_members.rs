@@ -2,10 +2,11 @@
 
 use crate::features::store::problem;
 use regrow_model::{Name, View};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// A member of the store.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct StoreMemberStatus {
     /// The node that runs it.
     pub node: Name,

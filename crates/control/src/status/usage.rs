@@ -1,10 +1,11 @@
 //! What nodes and their instances use, as `regrow status --wide` and the API show it.
 
 use regrow_model::{InstanceId, Name};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// What nodes and their instances use.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Usage {
     /// The nodes that have answered, by name.
     pub nodes: Vec<NodeUsage>,
@@ -14,7 +15,7 @@ pub struct Usage {
 }
 
 /// What a node uses.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct NodeUsage {
     /// The node.
     pub node: Name,
@@ -38,7 +39,7 @@ pub struct NodeUsage {
 }
 
 /// What an instance uses: all its processes together.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct InstanceUsage {
     /// The instance.
     pub id: InstanceId,
@@ -51,7 +52,7 @@ pub struct InstanceUsage {
 }
 
 /// A node of which nothing is known.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct MissingUsage {
     /// The node.
     pub node: Name,

@@ -1,11 +1,12 @@
 //! The result of a build on the nodes. Design: `docs/design/0077-builds.md`.
 
 use crate::Digest;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// The facts about a build that the app's next build starts from.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct BuildRecord {
     /// By name, the packages that its plan has asked for.
@@ -15,7 +16,7 @@ pub struct BuildRecord {
 }
 
 /// A version that stays for as long as the app declares the same.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PinnedPackage {
     /// The version or the range in the app's files.
     pub declared: Option<String>,

@@ -2,11 +2,12 @@
 
 use super::SettingsChange;
 use crate::{CauseId, Digest, Time};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
 /// The full id of a commit: 40 or 64 hexadecimal digits. It is displayed as its first 8.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "String")]
 pub struct CommitId(String);
 
@@ -16,8 +17,9 @@ pub struct CommitId(String);
 pub struct BadCommitId(String);
 
 /// Where the releases of an app come from.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
+#[schemars(rename = "AppSource")]
 pub enum Source {
     /// The commits of a branch.
     #[default]
@@ -28,7 +30,7 @@ pub enum Source {
 }
 
 /// The description of a commit, by git or by the one who uploaded it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct CommitInfo {
     /// Its id.
     pub id: CommitId,
@@ -45,7 +47,7 @@ pub struct CommitInfo {
 }
 
 /// A commit of a deploy's branch.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Commit {
     /// Its id, author and subject.
     #[serde(flatten)]
@@ -82,7 +84,7 @@ pub struct ArchivedCommit {
 }
 
 /// What came of a commit.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Verdict {
     /// It waits for the commits before it.

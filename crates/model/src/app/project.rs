@@ -2,11 +2,12 @@
 
 use super::{AppSettings, CommitId};
 use crate::{Digest, Name};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
 /// The facts that tell two projects with the same name apart. The client reports them, so they prevent accidents only.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Project {
     /// The host name of the client.
@@ -39,7 +40,7 @@ pub struct RemovedApp {
 }
 
 /// A clone of a git repository.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Repository {
     /// The end of its remote's path, as `team/shop`. Hosts, protocols and credentials differ between clones.
@@ -53,7 +54,7 @@ pub struct Repository {
 }
 
 /// Recognises the folder of a project, and does not reveal it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Fingerprint {
     /// The digest of the host and the path.
     pub folder: Digest,

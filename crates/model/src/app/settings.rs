@@ -4,6 +4,7 @@ use super::{BuildRecord, Edition, Rules};
 use crate::database::{AppDatabase, DatabaseChange};
 use crate::spec::{EnvironmentValue, Route};
 use crate::{Domain, Name};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -51,7 +52,7 @@ pub struct KeptNames {
 }
 
 /// A difference to whichever settings are current when its turn comes, so that concurrent changes add up.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct SettingsChange {
     /// The edition that was asked for.

@@ -3,6 +3,7 @@
 use crate::Name;
 use crate::key::KeyPart;
 use crate::name::NAME_LENGTH_MAX;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use smol_str::{SmolStr, ToSmolStr};
 use std::borrow::Borrow;
@@ -11,9 +12,9 @@ use std::fmt;
 const BYTES_MAX: usize = 512;
 
 /// The name of a registered service, endpoint, check or node: 1 to 512 bytes without control characters.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
-pub struct Id(SmolStr);
+pub struct Id(#[schemars(with = "String")] SmolStr);
 
 impl Id {
     /// Checks and takes a text. The error says what is wrong with it.

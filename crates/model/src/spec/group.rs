@@ -169,6 +169,7 @@ pub struct Group {
     pub extra_hosts: BTreeMap<String, String>,
     /// Objects that must be ready before the first instance starts: a template that is written, a group at its size.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(transform = limit_to_defined_kinds)]
     pub after: Vec<Ref>,
     /// How it is changed.
     #[serde(default)]
@@ -221,6 +222,12 @@ fn add_short_forms(schema: &mut schemars::Schema) {
         "description": "Short for a route of the group's name, with HTTPS. More keys of that route go into `routes`.",
         "$ref": "#/$defs/Domains"
     });
+}
+
+/// The API refers to objects of all kinds, but a group can wait only for those that a file defines.
+fn limit_to_defined_kinds(schema: &mut schemars::Schema) {
+    let Some(items) = schema.get_mut("items") else { return };
+    items["pattern"] = "^(service|group|template)/[a-z0-9][a-z0-9_-]{0,62}$".into();
 }
 
 fn default_size() -> u32 {

@@ -3,6 +3,7 @@
 
 mod apps;
 mod gateway;
+mod openapi;
 mod permissions;
 mod rpc;
 mod server;

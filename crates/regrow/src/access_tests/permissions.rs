@@ -92,7 +92,7 @@ async fn requests_ask() {
         (Method::POST, "/api/runs/0123456789abcdef/cancel", Some(Asked::SomeObjects(Write, Kind::Job))),
         (Method::GET, "/api/runs/0123456789abcdef/events", Some(Asked::SomeObjects(Read, Kind::Job))),
         (Method::GET, "/api/workers", Some(Asked::Objects(Read, Kind::Job))),
-        (Method::GET, "/api/openapi.json", Some(Asked::SomeObjects(Read, Kind::Job))),
+        (Method::GET, "/api/openapi.json", Some(Asked::Store)),
         (Method::GET, "/api/schedules", Some(Asked::Objects(Read, Kind::Schedule))),
         (Method::POST, "/api/chat/slack", Some(Asked::Signed)),
         (Method::GET, "/api/routes", Some(Asked::Objects(Read, Kind::Route))),

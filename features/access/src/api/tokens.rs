@@ -1,23 +1,14 @@
 //! Tokens and the audit log over HTTP: what the command line uses.
-//!
-//! | request | response |
-//! |---|---|
-//! | `GET /api/tokens` | [`TokenLine`]s by name |
-//! | `POST /api/tokens` of a [`TokenRequest`] | [`CreatedToken`]: the only response that has the token |
-//! | `GET /api/tokens/{id}` | a [`TokenLine`] |
-//! | `POST /api/tokens/{id}/revoke` | the [`TokenLine`] as it is then |
-//! | `GET /api/audit?last=&follow=&who=` | a line of the log a line |
 
 use crate::tokens::Tokens;
-use axum::body::Bytes;
 use axum::extract::{Path, Query, State};
 use axum::response::Response;
-use axum::routing::{get, post};
 use axum::{Extension, Json};
 use regrow_agent::Agent;
 use regrow_api::AgentError;
 use regrow_api::access::RequestContext;
-use regrow_api::mount::{Api, Permission, lines, name, read, usage};
+use regrow_api::mount::{Api, Permission, lines, name, usage};
+use regrow_api::openapi::{JsonBody, Route};
 use regrow_api::wire::{AuditQuery, CreatedToken, Refusal, TokenLine, TokenRequest};
 use regrow_control::access::Asked;
 use regrow_model::access::{Grant, Role, Scope};
@@ -36,11 +27,18 @@ const PERMISSIONS: &[Permission] = &[
 
 /// The API of a registry.
 pub fn api(registry: Shared, agent: Agent) -> Api {
+    let mut creation = Route::post("/api/tokens", "Creates a token. Only this response has its secret.", create);
+    creation.handler = creation.handler.layer(Extension(agent));
     Api::new("/api", PERMISSIONS)
-        .route("/api/tokens", get(list).post(create).layer(Extension(agent)))
-        .route("/api/tokens/{id}", get(show))
-        .route("/api/tokens/{id}/revoke", post(revoke))
-        .route("/api/audit", get(audit))
+        .get("/api/tokens", "The tokens, without their secrets.", list)
+        .with(creation)
+        .get("/api/tokens/{id}", "One token, without its secret.", show)
+        .post("/api/tokens/{id}/revoke", "Revokes a token.", revoke)
+        .with(
+            Route::get("/api/audit", "The entries of this node's audit log.", audit)
+                .answers_lines::<serde_json::Map<String, serde_json::Value>>(),
+        )
+        .tagged("access")
         .with_state(registry)
 }
 
@@ -52,9 +50,9 @@ async fn create(
     State(registry): State<Shared>,
     Extension(context): Extension<RequestContext>,
     Extension(agent): Extension<Agent>,
-    body: Bytes,
+    body: JsonBody<TokenRequest>,
 ) -> Answered<CreatedToken> {
-    let mut request: TokenRequest = read(body)?;
+    let mut request: TokenRequest = body.read()?;
     if request.grant.apps().next().is_some() || !request.grant.deploys.is_empty() {
         agent.require(Feature::AppPermissions).await?;
         let grant = request.grant;

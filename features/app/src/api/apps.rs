@@ -1,6 +1,7 @@
 //! The routes below `/api/apps`, by which a folder is deployed.
 
 use super::http::Backend;
+use super::releases::Changed;
 use super::{app_builds, changes, commands, permissions, releases};
 use crate::client::blobs::BATCH_MAX;
 use crate::client::compression::Compression;
@@ -11,14 +12,14 @@ use crate::wire::builds::BuilderFacts;
 use crate::wire::{AppDetails, Origin};
 use axum::body::{Body, Bytes};
 use axum::extract::{Path, Query, State};
-use axum::response::IntoResponse;
-use axum::routing::{get, post, put};
+use axum::http::Method;
 use axum::{Extension, Json};
 use futures_util::TryStreamExt;
 use regrow_agent::api::cluster::{by, command};
 use regrow_api::AgentError;
 use regrow_api::access::RequestContext;
 use regrow_api::mount::{Api, Permission, name, read, usage};
+use regrow_api::wire::Applied;
 use regrow_api::wire::{BODY_BYTES_MAX, Refusal};
 use regrow_control::access::{Access, Asked, Identity};
 use regrow_control::apply::edition;
@@ -31,13 +32,14 @@ use regrow_model::spec::Engine;
 use regrow_model::spec::NodeSelector;
 use regrow_model::{Digest, Kind, Name, Ref, View};
 use regrow_node::clock::now;
+use schemars::JsonSchema;
 use serde::Deserialize;
 use std::collections::BTreeSet;
 use std::io;
 
 const PERMISSIONS: &[Permission] = &[("/api/apps/*", permissions::of_apps)];
 
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 struct RemoveQuery {
     #[serde(default)]
     force: bool,
@@ -51,27 +53,55 @@ pub(super) struct SendQuery {
 
 pub(crate) fn api(backend: Backend) -> Api {
     Api::new("/api/apps", PERMISSIONS)
-        .route("/api/apps/{name}", get(show))
-        .route("/api/apps/{name}/missing", post(missing))
-        .route("/api/apps/{name}/files", put(receive).post(send))
-        .route("/api/apps/{name}/build", post(app_builds::build))
-        .route("/api/apps/{name}/plan", post(releases::plan))
-        .route("/api/apps/{name}/releases", post(releases::release))
-        .route("/api/apps/{name}/changes", post(changes::amend))
-        .route("/api/apps/{name}/changes/plan", post(changes::plan))
-        .route("/api/apps/{name}/variables", post(commands::reveal))
-        .route("/api/apps/{name}/scale", commands::operation(|body| read(body).map(Operation::Scale)))
-        .route("/api/apps/{name}/restart", commands::operation(|body| read(body).map(Operation::Restart)))
-        .route("/api/apps/{name}/rename", commands::operation(|body| read(body).map(Operation::Rename)))
-        .route("/api/apps/{name}/visit", post(commands::visit))
-        .route("/api/apps/{name}/remove", post(remove))
+        .get("/api/apps/{name}", "The settings, routes and health of an app. It is empty for a new app.", show)
+        .internal(
+            Method::POST,
+            "/api/apps/{name}/missing",
+            "Names the files of an upload that this node lacks.",
+            missing,
+        )
+        .internal(Method::PUT, "/api/apps/{name}/files", "Takes files of an upload, as a tar archive.", receive)
+        .internal(Method::POST, "/api/apps/{name}/files", "Responds with files of an upload, as a tar archive.", send)
+        .internal(
+            Method::POST,
+            "/api/apps/{name}/build",
+            "Builds an upload, and streams the output.",
+            app_builds::build,
+        )
+        .post("/api/apps/{name}/plan", "The changes that the release of an upload would make.", releases::plan)
+        .post("/api/apps/{name}/releases", "Queues the release of an upload.", releases::release)
+        .post(
+            "/api/apps/{name}/changes",
+            "Queues a release with other variables, domains or databases.",
+            changes::amend,
+        )
+        .post("/api/apps/{name}/changes/plan", "The changes that such a release would make.", changes::plan)
+        .post("/api/apps/{name}/variables", "The app's variables with their values.", commands::reveal)
+        .with(commands::operation(
+            "/api/apps/{name}/scale",
+            "Sets the sizes of groups, by their names in the app.",
+            Operation::Scale,
+        ))
+        .with(commands::operation(
+            "/api/apps/{name}/restart",
+            "Replaces the instances of these groups. Empty: of all but the databases.",
+            Operation::Restart,
+        ))
+        .with(commands::operation("/api/apps/{name}/rename", "Gives the app this name.", Operation::Rename))
+        .post("/api/apps/{name}/visit", "Requests the first page of each of the app's sites.", commands::visit)
+        .post("/api/apps/{name}/remove", "Stops and removes an app. Its data stays.", remove)
         .with_state(backend)
 }
 
 /// The files of apps for the workers that run them.
 pub(crate) fn api_for_workers(backend: Backend) -> Api {
     Api::new("/api/uplink/files", &[("/api/uplink/files/*", |_| Asked::Uplink)])
-        .route("/api/uplink/files/{name}", post(send_to_worker))
+        .internal(
+            Method::POST,
+            "/api/uplink/files/{name}",
+            "Responds with the files of an app that a worker runs.",
+            send_to_worker,
+        )
         .with_state(backend)
 }
 
@@ -165,7 +195,7 @@ async fn remove(
     Path(app): Path<String>,
     Query(query): Query<RemoveQuery>,
     caller: Extension<RequestContext>,
-) -> impl IntoResponse {
+) -> Changed<Applied> {
     let request = if query.force { Request::ForceRemove } else { Request::Remove };
     command(&backend.agent, by(&caller, Command::Deploy(name(&app)?, Box::new(request)))).await
 }

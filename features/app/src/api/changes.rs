@@ -4,14 +4,14 @@ use super::http::Backend;
 use super::releases::{Changed, PlanError, ReleasePlan, author, new_cause, one_line, secrets_of};
 use super::values::{NewValues, with_secrets};
 use crate::wire::{Amended, ChangePlan, NewChange};
-use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::{Extension, Json};
 use regrow_agent::api::app_access::Deployer;
 use regrow_agent::api::cluster::by;
 use regrow_api::AgentError;
 use regrow_api::access::RequestContext;
-use regrow_api::mount::{name, read};
+use regrow_api::mount::name;
+use regrow_api::openapi::JsonBody;
 use regrow_api::wire::Refusal;
 use regrow_control::features::app::{Deploy, Operation};
 use regrow_control::reconcile::Command;
@@ -32,9 +32,9 @@ pub(super) async fn plan(
     backend: State<Backend>,
     Path(app): Path<String>,
     caller: Extension<RequestContext>,
-    body: Bytes,
+    body: JsonBody<NewChange>,
 ) -> Result<Json<ChangePlan>, Refusal> {
-    let plan = check(&backend, &caller, &name(&app)?, read(body)?).await?.plan;
+    let plan = check(&backend, &caller, &name(&app)?, body.read()?).await?.plan;
     let plan = plan.map(|plan| ChangePlan { differences: plan.differences, unreached: plan.unreached });
     Ok(Json(plan.unwrap_or_default()))
 }
@@ -43,10 +43,10 @@ pub(super) async fn amend(
     backend: State<Backend>,
     Path(app): Path<String>,
     caller: Extension<RequestContext>,
-    body: Bytes,
+    body: JsonBody<NewChange>,
 ) -> Changed<Amended> {
     let app = name(&app)?;
-    let asked: NewChange = read(body)?;
+    let asked: NewChange = body.read()?;
     let author = author(&asked.author, &caller);
     let Amendment { change, values, plan } = check(&backend, &caller, &app, asked).await?;
     let id = CommitId::of_amendment(&change, &new_cause());

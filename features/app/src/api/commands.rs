@@ -3,27 +3,34 @@
 use super::http::Backend;
 use crate::client::sites;
 use crate::wire::SiteResponse;
-use axum::body::Bytes;
 use axum::extract::{Path, State};
-use axum::routing::{MethodRouter, post};
 use axum::{Extension, Json};
 use regrow_agent::api::app_access::Deployer;
 use regrow_agent::api::cluster::{by, command};
 use regrow_api::AgentError;
 use regrow_api::access::RequestContext;
 use regrow_api::mount::name;
+use regrow_api::openapi::{JsonBody, Route};
 use regrow_api::wire::Refusal;
 use regrow_control::features::app::Operation;
 use regrow_control::reconcile::Command;
 use regrow_model::spec::EnvironmentValue;
+use schemars::JsonSchema;
+use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
 
-pub(super) fn operation(read: fn(Bytes) -> Result<Operation, Refusal>) -> MethodRouter<Backend> {
-    post(
-        move |backend: State<Backend>, Path(app): Path<String>, caller: Extension<RequestContext>, body: Bytes| async move {
-            command(&backend.agent, by(&caller, Command::App(name(&app)?, Box::new(read(body)?)))).await
-        },
-    )
+pub(super) fn operation<T>(path: &str, summary: &'static str, operation: fn(T) -> Operation) -> Route<Backend>
+where
+    T: DeserializeOwned + JsonSchema + 'static,
+{
+    let handler = move |backend: State<Backend>,
+                        Path(app): Path<String>,
+                        caller: Extension<RequestContext>,
+                        body: JsonBody<T>| async move {
+        let order = Command::App(name(&app)?, Box::new(operation(body.read()?)));
+        command(&backend.agent, by(&caller, order)).await
+    };
+    Route::post(path, summary, handler)
 }
 
 /// It needs the permissions of a deploy, whose code could print the values too. As a `POST`, it is in the audit log.

@@ -1,19 +1,19 @@
 //! The routes below `/api/deploys`.
 
 use super::permissions;
+use super::releases::Changed;
 use crate::GitSource;
 use crate::context::Context;
-use crate::wire::{Diff, Pause, Rollback};
-use axum::body::Bytes;
+use crate::wire::{Diff, Pause, Revision, Rollback};
 use axum::extract::{Path, State};
-use axum::response::IntoResponse;
-use axum::routing::{MethodRouter, get, post};
 use axum::{Extension, Json};
 use regrow_agent::Agent;
 use regrow_agent::api::app_access::Deployer;
 use regrow_agent::api::cluster::{by, command};
 use regrow_api::access::RequestContext;
-use regrow_api::mount::{Api, Permission, name, read};
+use regrow_api::mount::{Api, Permission, name};
+use regrow_api::openapi::{JsonBody, Route};
+use regrow_api::wire::Applied;
 use regrow_api::wire::Refusal;
 use regrow_control::features::app::{DeployDetails, DeployError, Request};
 use regrow_control::features::canary;
@@ -35,18 +35,28 @@ pub(crate) struct Backend {
 
 pub(crate) fn api(backend: Backend) -> Api {
     Api::new("/api/deploys", PERMISSIONS)
-        .route("/api/deploys", get(list))
-        .route("/api/deploys/{name}", get(one))
-        .route("/api/deploys/{name}/build-output/{commit}", get(build_output))
-        .route("/api/deploys/{name}/diff", post(diff))
-        .route("/api/deploys/{name}/back/plan", post(plan_back))
-        .route("/api/deploys/{name}/back", post(roll_back))
-        .route("/api/deploys/{name}/pause", change(|body| read(body).map(|Pause { why }| Request::Pause(why))))
-        .route("/api/deploys/{name}/resume", change(|_| Ok(Request::Resume)))
-        .route("/api/deploys/{name}/retry", change(|_| Ok(Request::Retry)))
-        .route("/api/deploys/{name}/promote", change(|_| Ok(Request::Canaries(canary::Request::Promote))))
-        .route("/api/deploys/{name}/abort", change(|_| Ok(Request::Canaries(canary::Request::Abort))))
-        .route("/api/deploys/{name}/sync", change(|_| Ok(Request::Sync)))
+        .get("/api/deploys", "All apps, with their releases.", list)
+        .get("/api/deploys/{name}", "One app, with its releases.", one)
+        .get(
+            "/api/deploys/{name}/build-output/{commit}",
+            "The end of the output of a release's build. `null`: none is kept.",
+            build_output,
+        )
+        .post("/api/deploys/{name}/diff", "The changes that a commit of the app's repository would make.", diff)
+        .post("/api/deploys/{name}/back/plan", "The changes that a rollback would make.", plan_back)
+        .post("/api/deploys/{name}/back", "Rolls an app back to an earlier release.", roll_back)
+        .post("/api/deploys/{name}/pause", "Deploys nothing new until the app is resumed.", pause)
+        .with(change("/api/deploys/{name}/resume", "Deploys new releases again.", || Request::Resume))
+        .with(change("/api/deploys/{name}/retry", "Tries the newest release again.", || Request::Retry))
+        .with(change(
+            "/api/deploys/{name}/promote",
+            "Ends the app's canaries early, and rolls the release out.",
+            || Request::Canaries(canary::Request::Promote),
+        ))
+        .with(change("/api/deploys/{name}/abort", "Stops the app's canaries, and rolls the release back.", || {
+            Request::Canaries(canary::Request::Abort)
+        }))
+        .with(change("/api/deploys/{name}/sync", "Fetches the app's repository now.", || Request::Sync))
         .with_state(backend)
 }
 
@@ -75,30 +85,39 @@ async fn build_output(
     Ok(Json(backend.deploys.build_output(&app, &found.await?).await?))
 }
 
-async fn diff(backend: State<Backend>, Path(deploy): Path<String>, body: Bytes) -> Answered<Diff> {
-    Ok(Json(backend.git.diff(name(&deploy)?, read(body)?).await?))
+async fn diff(backend: State<Backend>, Path(deploy): Path<String>, body: JsonBody<Revision>) -> Answered<Diff> {
+    Ok(Json(backend.git.diff(name(&deploy)?, body.read()?).await?))
 }
 
-async fn plan_back(backend: State<Backend>, Path(deploy): Path<String>, body: Bytes) -> Answered<Diff> {
-    Ok(Json(backend.deploys.plan_back(name(&deploy)?, read(body)?).await?))
+async fn plan_back(backend: State<Backend>, Path(deploy): Path<String>, body: JsonBody<Revision>) -> Answered<Diff> {
+    Ok(Json(backend.deploys.plan_back(name(&deploy)?, body.read()?).await?))
 }
 
-fn change(request: fn(Bytes) -> Result<Request, Refusal>) -> MethodRouter<Backend> {
-    post(
-        move |backend: State<Backend>, Path(deploy): Path<String>, caller: Extension<RequestContext>, body: Bytes| async move {
-            command(&backend.agent, by(&caller, Command::Deploy(name(&deploy)?, Box::new(request(body)?)))).await
-        },
-    )
+fn change(path: &str, summary: &'static str, request: fn() -> Request) -> Route<Backend> {
+    let handler = move |backend: State<Backend>, Path(app): Path<String>, caller: Extension<RequestContext>| async move {
+        command(&backend.agent, by(&caller, Command::Deploy(name(&app)?, Box::new(request())))).await
+    };
+    Route::post(path, summary, handler)
+}
+
+async fn pause(
+    backend: State<Backend>,
+    Path(app): Path<String>,
+    caller: Extension<RequestContext>,
+    body: JsonBody<Pause>,
+) -> Changed<Applied> {
+    let request = Request::Pause(body.read()?.why);
+    command(&backend.agent, by(&caller, Command::Deploy(name(&app)?, Box::new(request)))).await
 }
 
 async fn roll_back(
     backend: State<Backend>,
     Path(app): Path<String>,
     caller: Extension<RequestContext>,
-    body: Bytes,
-) -> impl IntoResponse {
+    body: JsonBody<Rollback>,
+) -> Changed<Applied> {
     let app = name(&app)?;
-    let Rollback { mut revision, orphan_data } = read(body)?;
+    let Rollback { mut revision, orphan_data } = body.read()?;
     if caller.caller().privileges_in(&app).is_some() {
         revision = Some(checked_target(&backend, &caller, &app, revision).await?.to_string());
     }

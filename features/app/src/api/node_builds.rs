@@ -8,7 +8,7 @@ use crate::tasks::server_build::{docker, stages};
 use crate::wire::builds::{BuildEvent, InstallScope, NODE_ROUTES};
 use axum::body::{Body, Bytes};
 use axum::extract::{Path, State};
-use axum::routing::{post, put};
+use axum::http::Method;
 use regrow_agent::other_agents::{self, refused};
 use regrow_api::AgentError;
 use regrow_api::mount::{Api, name, read};
@@ -19,10 +19,16 @@ use std::collections::BTreeMap;
 
 pub(crate) fn api(backend: Backend) -> Api {
     Api::new(NODE_ROUTES, &[("/api/node-builds/*", |_| APPLY)])
-        .route("/api/node-builds/docker", post(install_docker))
-        .route("/api/node-builds/{name}/missing", post(missing))
-        .route("/api/node-builds/{name}/files", put(receive).post(send))
-        .route("/api/node-builds/{name}/run", post(run))
+        .internal(Method::POST, "/api/node-builds/docker", "Installs Docker on this node, or on all.", install_docker)
+        .internal(
+            Method::POST,
+            "/api/node-builds/{name}/missing",
+            "Names the files of a build that this node lacks.",
+            missing,
+        )
+        .internal(Method::PUT, "/api/node-builds/{name}/files", "Takes the source of a build.", receive)
+        .internal(Method::POST, "/api/node-builds/{name}/files", "Responds with the results of a build.", send)
+        .internal(Method::POST, "/api/node-builds/{name}/run", "Builds an app for this node's architecture.", run)
         .with_state(backend)
 }
 

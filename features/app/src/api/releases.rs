@@ -6,14 +6,14 @@ use crate::decide::spec_files::naming;
 use crate::requests::refusal;
 use crate::tasks::builder;
 use crate::wire::{Diff, NewRelease, Queued};
-use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::{Extension, Json};
 use regrow_agent::api::app_access::Deployer;
 use regrow_agent::api::cluster::by;
 use regrow_api::AgentError;
 use regrow_api::access::RequestContext;
-use regrow_api::mount::{name, read, usage};
+use regrow_api::mount::{name, usage};
+use regrow_api::openapi::JsonBody;
 use regrow_api::wire::Refusal;
 use regrow_control::apply::Difference;
 use regrow_control::features::app::{
@@ -61,11 +61,11 @@ pub(super) async fn plan(
     backend: State<Backend>,
     Path(app): Path<String>,
     caller: Extension<RequestContext>,
-    body: Bytes,
+    body: JsonBody<NewRelease>,
 ) -> Result<Json<Diff>, Refusal> {
     let app = name(&app)?;
     let deployer = Deployer::of(&backend.agent, &caller, &app).await?;
-    let mut request = UploadRequest { backend: &backend, deployer, app: &app, release: &read(body)? };
+    let mut request = UploadRequest { backend: &backend, deployer, app: &app, release: &body.read()? };
     let (change, values) = request.change().await?;
     let plan = request.plan(change, &values).await?;
     let variables = plan.as_ref().map(|plan| plan.variables.clone()).unwrap_or_default();
@@ -77,10 +77,10 @@ pub(super) async fn release(
     backend: State<Backend>,
     Path(app): Path<String>,
     caller: Extension<RequestContext>,
-    body: Bytes,
+    body: JsonBody<NewRelease>,
 ) -> Changed<Queued> {
     let app = name(&app)?;
-    let release = NewRelease { new_secrets: Vec::new(), ..read(body)? };
+    let release = NewRelease { new_secrets: Vec::new(), ..body.read()? };
     if serde_json::json!(release.project).to_string().len() > PROJECT_BYTES_MAX {
         return Err(usage(format!("`project` has more than {PROJECT_BYTES_MAX} bytes")));
     }

@@ -2,6 +2,7 @@
 
 use regrow_model::spec::Update;
 use regrow_model::{Domain, Name};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -16,7 +17,7 @@ const WEB_SIZE: u32 = 2;
 const PORT: u16 = 8080;
 
 /// The settings of a running app that its next release keeps, because no file has them.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Settings {
     /// By group.
     pub sizes: BTreeMap<String, u32>,

@@ -9,6 +9,7 @@ use regrow_client::exit::Failure;
 use regrow_model::app::TreeEntry;
 use regrow_model::duration::Span;
 use regrow_model::spec::ImageSource;
+use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -19,7 +20,7 @@ pub(crate) const NODE_ROUTES: &str = "/api/node-builds";
 const EVENT_BYTES_MAX: usize = 4 << 20;
 
 /// Whether the agent that responds can build.
-#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct BuilderFacts {
     /// Its node has the program `docker`.

@@ -10,6 +10,7 @@ use regrow_model::app::{CommitId, Edition, Project};
 use regrow_model::database::DatabaseChange;
 use regrow_model::spec::Engine;
 use regrow_model::{Digest, Domain, Name, Time};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,15 +18,16 @@ use std::collections::{BTreeMap, BTreeSet};
 pub const BUILD_OUTPUT_BYTES_MAX: usize = 32 << 10;
 
 /// Which commit is meant.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "CommitChoice")]
 pub struct Revision {
     /// The first digits of a commit of the history. For a diff also a branch, a tag or a full id.
     pub revision: Option<String>,
 }
 
 /// The body of a rollback.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Rollback {
     /// See [`Revision::revision`].
@@ -36,15 +38,16 @@ pub struct Rollback {
 }
 
 /// The body of a pause.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "AppPause")]
 pub struct Pause {
     /// The reason, for others.
     pub why: String,
 }
 
 /// The changes that a commit would make.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Diff {
     /// The commit.
     pub commit: CommitId,
@@ -58,7 +61,7 @@ pub struct Diff {
 }
 
 /// An app as it runs; empty before its first release.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct AppDetails {
     /// The name of its records, which the other routes take. It differs from the app's name after a rename.
     #[serde(default)]
@@ -97,7 +100,7 @@ pub struct AppDetails {
 }
 
 /// The source of an app from a folder; empty for a new app.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Origin {
     /// Its project, if a client has reported one.
     pub project: Option<Project>,
@@ -112,7 +115,7 @@ pub struct Origin {
 }
 
 /// An upload that is to be deployed. It can have secrets, so it has no `Debug`.
-#[derive(Clone, Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewRelease {
     /// Its files.
@@ -151,7 +154,7 @@ pub struct NewRelease {
 }
 
 /// An upload that waits for its rollout.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Queued {
     /// Its id in the history.
     pub commit: CommitId,
@@ -174,7 +177,7 @@ pub struct Queued {
 }
 
 /// A change of an app's settings. It can have secrets, so it has no `Debug`.
-#[derive(Default, Serialize, Deserialize)]
+#[derive(Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct NewChange {
     /// As the client says. Default: the caller.
@@ -193,7 +196,7 @@ pub struct NewChange {
 }
 
 /// The effects that a [`NewChange`] would have.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct ChangePlan {
     /// Object by object. It is empty before the app's first healthy release.
     pub differences: Vec<Difference>,
@@ -202,14 +205,14 @@ pub struct ChangePlan {
 }
 
 /// The result of a [`NewChange`].
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Amended {
     /// `None`: the app has no healthy release yet, and its next deploy gets the change.
     pub queued: Option<Queued>,
 }
 
 /// The response of a site to a request for its first page.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct SiteResponse {
     /// Its route.
     pub route: Name,

@@ -1,31 +1,20 @@
 //! The routes of `regrow backup`.
-//!
-//! | request | response |
-//! |---|---|
-//! | `GET /api/backups?app=NAME&group=NAME` | [`BackupListing`] |
-//! | `POST /api/backups/take`, `/verify` with a [`Selection`] | as for `/api/apply`; the listing has the result |
-//! | `POST /api/backups/restore/plan` with a [`RestoreRequest`] | [`RestorePlan`] |
-//! | `POST /api/backups/restore` with the same | as for `/api/apply`; the listing has the progress |
-//! | `POST /api/backups/move/plan` with a [`MoveRequest`] | [`MovePlan`] |
-//! | `POST /api/backups/move` with the same | as for a restore |
-//! | `POST /api/backups/download/plan` with a [`Download`] | the [`ListedBackup`] of each slot |
-//! | `POST /api/backups/download` with one that names a single backup | a tar archive |
-//! | `POST /api/backups/key` | the recovery key |
 
 use super::download;
 use crate::client::access;
 use crate::error::OrderError;
 use crate::wire::{BACKUPS, Download};
-use axum::body::{Body, Bytes};
+use axum::body::Body;
 use axum::extract::{Query, State};
-use axum::routing::{MethodRouter, get, post};
+use axum::http::StatusCode;
 use axum::{Extension, Json};
 use regrow_agent::Agent;
 use regrow_agent::api::app_access::Deployer;
 use regrow_agent::api::cluster::{by, command};
 use regrow_api::AgentError;
 use regrow_api::access::{Refused, RequestContext, Target};
-use regrow_api::mount::{Api, Permission, read, usage};
+use regrow_api::mount::{Api, Permission, usage};
+use regrow_api::openapi::{BYTES, JsonBody, Route, Shape};
 use regrow_api::wire::{Applied, Refusal};
 use regrow_control::access::{Access, Asked};
 use regrow_control::features::data_backup::restore::{self, MovePlan, MoveRequest, RestorePlan, RestoreRequest};
@@ -55,16 +44,20 @@ type Changed = Result<(Extension<CauseId>, Json<Applied>), Refusal>;
 
 pub(crate) fn api(agent: Agent) -> Api {
     Api::new(BACKUPS, PERMISSIONS)
-        .route("/api/backups", get(list))
-        .route("/api/backups/take", run(BackupStep::Take))
-        .route("/api/backups/verify", run(BackupStep::Verify))
-        .route("/api/backups/restore/plan", post(plan_restore))
-        .route("/api/backups/restore", post(start_restore))
-        .route("/api/backups/move/plan", post(plan_move))
-        .route("/api/backups/move", post(start_move))
-        .route("/api/backups/download/plan", post(plan_download))
-        .route("/api/backups/download", post(send_download))
-        .route("/api/backups/key", post(show_key))
+        .get("/api/backups", "The backups of data, and the progress of restores.", list)
+        .with(run("/api/backups/take", "Asks for a backup now. The list has the result.", BackupStep::Take))
+        .with(run("/api/backups/verify", "Asks for a test restore now. The list has the result.", BackupStep::Verify))
+        .post("/api/backups/restore/plan", "The effects that a restore would have.", plan_restore)
+        .post("/api/backups/restore", "Begins a restore. The list has its progress.", start_restore)
+        .post("/api/backups/move/plan", "The effects that a move of data would have.", plan_move)
+        .post("/api/backups/move", "Begins to move data to another node. The list has its progress.", start_move)
+        .post("/api/backups/download/plan", "The backup of each slot that a download would get.", plan_download)
+        .with(Route::post("/api/backups/download", "One backup as a tar archive.", send_download).answers(
+            StatusCode::OK,
+            BYTES,
+            Shape::Binary,
+        ))
+        .post("/api/backups/key", "The recovery key.", show_key)
         .with_state(agent)
 }
 
@@ -77,54 +70,64 @@ async fn list(
     Ok(Json(agent.report(move |snapshot| data_backup::listing(&snapshot.view, &selection, now())).await?))
 }
 
-fn run(step: BackupStep) -> MethodRouter<Agent> {
-    post(async move |State(agent): State<Agent>, Extension(context): Extension<RequestContext>, body: Bytes| {
-        let selection = resolved(&agent, &context, read(body)?, Access::Write).await?;
-        change(&agent, &context, Request::Run(step, selection)).await
-    })
+fn run(path: &str, summary: &'static str, step: BackupStep) -> Route<Agent> {
+    Route::post(
+        path,
+        summary,
+        async move |State(agent): State<Agent>,
+                    Extension(context): Extension<RequestContext>,
+                    body: JsonBody<Selection>| {
+            let selection = resolved(&agent, &context, body.read()?, Access::Write).await?;
+            change(&agent, &context, Request::Run(step, selection)).await
+        },
+    )
 }
 
 async fn plan_restore(
     State(agent): State<Agent>,
     Extension(context): Extension<RequestContext>,
-    body: Bytes,
+    body: JsonBody<RestoreRequest>,
 ) -> Result<Json<RestorePlan>, Refusal> {
-    let request = permitted_restore(&agent, &context, read(body)?).await?;
+    let request = permitted_restore(&agent, &context, body.read()?).await?;
     Ok(Json(agent.report(move |snapshot| restore::plan(&snapshot.view, &request)).await?.map_err(refused)?))
 }
 
 async fn start_restore(
     State(agent): State<Agent>,
     Extension(context): Extension<RequestContext>,
-    body: Bytes,
+    body: JsonBody<RestoreRequest>,
 ) -> Changed {
-    let request = permitted_restore(&agent, &context, read(body)?).await?;
+    let request = permitted_restore(&agent, &context, body.read()?).await?;
     change(&agent, &context, Request::Restore(request)).await
 }
 
-async fn plan_move(State(agent): State<Agent>, body: Bytes) -> Result<Json<MovePlan>, Refusal> {
-    let request: MoveRequest = read(body)?;
+async fn plan_move(State(agent): State<Agent>, body: JsonBody<MoveRequest>) -> Result<Json<MovePlan>, Refusal> {
+    let request: MoveRequest = body.read()?;
     Ok(Json(agent.report(move |snapshot| restore::plan_move(&snapshot.view, &request)).await?.map_err(refused)?))
 }
 
-async fn start_move(State(agent): State<Agent>, Extension(context): Extension<RequestContext>, body: Bytes) -> Changed {
-    change(&agent, &context, Request::Move(read(body)?)).await
+async fn start_move(
+    State(agent): State<Agent>,
+    Extension(context): Extension<RequestContext>,
+    body: JsonBody<MoveRequest>,
+) -> Changed {
+    change(&agent, &context, Request::Move(body.read()?)).await
 }
 
 async fn plan_download(
     State(agent): State<Agent>,
     Extension(context): Extension<RequestContext>,
-    body: Bytes,
+    body: JsonBody<Download>,
 ) -> Result<Json<Vec<ListedBackup>>, Refusal> {
-    Ok(Json(downloads(&agent, &context, read(body)?).await?))
+    Ok(Json(downloads(&agent, &context, body.read()?).await?))
 }
 
 async fn send_download(
     State(agent): State<Agent>,
     Extension(context): Extension<RequestContext>,
-    body: Bytes,
+    body: JsonBody<Download>,
 ) -> Result<Body, Refusal> {
-    let [listed] = &downloads(&agent, &context, read(body)?).await?[..] else {
+    let [listed] = &downloads(&agent, &context, body.read()?).await?[..] else {
         return Err(usage("several backups fit; name the whole id of one".to_owned()));
     };
     Ok(download::archive(&agent, &listed.repository, &listed.backup.id).await.map_err(unavailable)?)

@@ -4,7 +4,7 @@ use crate::client::local;
 use crate::order::ORDERS;
 use axum::body::{Body, Bytes};
 use axum::extract::{Path, State};
-use axum::routing::post;
+use axum::http::Method;
 use futures_util::{FutureExt, stream};
 use regrow_agent::{Agent, other_agents};
 use regrow_api::mount::{Api, Permission, name, read};
@@ -20,7 +20,14 @@ const PERMISSIONS: &[Permission] = &[("/api/backup-orders/*", |_| Asked::Mainten
 const KEEP_ALIVE: Duration = Duration::from_secs(5);
 
 pub(crate) fn api(agent: Agent) -> Api {
-    Api::new(ORDERS, PERMISSIONS).route("/api/backup-orders/{node}", post(carry_out)).with_state(agent)
+    Api::new(ORDERS, PERMISSIONS)
+        .internal(
+            Method::POST,
+            "/api/backup-orders/{node}",
+            "Carries out one step of a backup or a restore.",
+            carry_out,
+        )
+        .with_state(agent)
 }
 
 /// The work runs while the response is read, so it ends with the connection.

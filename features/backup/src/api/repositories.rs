@@ -9,11 +9,12 @@ use axum::body::{Body, Bytes};
 use axum::extract::{Path, Request, State};
 use axum::http::{HeaderMap, Method, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{any, post};
+use axum::routing::any;
 use axum::{Extension, Json};
 use regrow_agent::Agent;
 use regrow_api::access::RequestContext;
 use regrow_api::mount::{Api, CrossOrigin, Dialect, Permission};
+use regrow_api::openapi::Route;
 use regrow_control::access::{Asked, Identity};
 use regrow_control::features::data_backup::may_use_repository;
 use regrow_model::{InstanceId, Name};
@@ -36,12 +37,20 @@ enum Caller {
 }
 
 pub(crate) fn api(agent: Agent) -> Api {
+    let summary = "The files of a repository, by restic's REST protocol.";
+    let mut files = Route::internal("/api/backup-repositories/{name}/{*file}", summary, Method::GET, any(serve));
+    files.description.methods.extend([Method::HEAD, Method::POST, Method::DELETE]);
     Api::new(REPOSITORIES, PERMISSIONS)
         .cross_origin(CrossOrigin::ByHeaders)
         .streaming_bodies()
         .with_dialect(RESTIC)
-        .route("/api/backup-repositories/{name}/", post(create))
-        .route("/api/backup-repositories/{name}/{*file}", any(serve))
+        .internal(
+            Method::POST,
+            "/api/backup-repositories/{name}/",
+            "Creates a repository, by restic's REST protocol.",
+            create,
+        )
+        .with(files)
         .with_state(agent)
 }
 

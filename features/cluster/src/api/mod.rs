@@ -1,18 +1,4 @@
 //! Joining and leaving over HTTP.
-//!
-//! | request below `/api/cluster` | who | response |
-//! |---|---|---|
-//! | `GET` | readers | [`ClusterInfo`] |
-//! | `GET /authority` | anybody | [`PublicAuthority`] |
-//! | `GET /authority/holders` | readers | the running nodes with the authority's key |
-//! | `GET /reach/{node}` | readers | nothing, if another agent reaches that node's |
-//! | `GET /etcd-version` | readers | the first two numbers of this node's etcd, or `null` |
-//! | `GET /join-tokens`, `POST` of a [`wire::TokenRequest`], `POST /join-tokens/{id}/revoke` | admins | [`TokenLine`]s, [`CreatedToken`] |
-//! | `POST /join` of a [`wire::JoinRequest`] | holders of a join token | [`wire::Admission`] |
-//! | `POST /keys/master`, `/keys/authority` | nodes | the keys |
-//! | `POST /retire`, `/expel` of a [`wire::Removal`] | admins | whether the node has erased the authority's key, [`wire::Expelled`] |
-//! | `GET /node-tokens/{node}`, `POST /node-tokens/{node}/keep` | admins | the tokens that would be revoked with the node |
-//! | `GET /unconfirmed`, `POST` of those to confirm | admins | the [`NewPermission`]s that are still off |
 
 mod join;
 mod keys;
@@ -25,14 +11,16 @@ use crate::tasks::Retired;
 use crate::tokens;
 use crate::wire::{self, CreatedToken, PublicAuthority, TokenLine};
 use axum::body::Bytes;
-use axum::extract::{DefaultBodyLimit, Path, Query, State};
-use axum::routing::{get, post};
+use axum::extract::{Path, Query, State};
+use axum::http::Method;
+use axum::routing::post;
 use axum::{Extension, Json};
 use regrow_agent::new_permissions;
 use regrow_agent::other_agents::refused;
 use regrow_agent::{Agent, Setup};
 use regrow_api::access::RequestContext;
 use regrow_api::mount::{Api, FORM_BYTES_MAX, Permission, name, read};
+use regrow_api::openapi::{JsonBody, Route};
 use regrow_api::wire::Refusal;
 use regrow_client::context::{CLUSTER_INFO, ClusterInfo};
 use regrow_client::credentials::Endpoints;
@@ -82,23 +70,59 @@ type Shared = State<Arc<ClusterApi>>;
 type Answered<T> = Result<Json<T>, Refusal>;
 
 pub(crate) fn api(setup: &Setup, retired: Retired) -> Api {
+    let joining =
+        Route::internal(wire::JOIN, "Admits a machine that has a join token.", Method::POST, post(join::join));
     Api::new(CLUSTER_INFO, PERMISSIONS)
-        .route(CLUSTER_INFO, get(info))
-        .route(wire::AUTHORITY, get(authority))
-        .route(wire::HOLDERS, get(holders))
-        .route("/api/cluster/reach/{node}", get(reach))
-        .route(wire::ETCD_VERSION, get(etcd_version))
-        .route(wire::TOKENS, get(list_tokens).post(create_token))
-        .route("/api/cluster/join-tokens/{id}/revoke", post(revoke_token))
-        .route(wire::JOIN, post(join::join).layer(DefaultBodyLimit::max(FORM_BYTES_MAX)))
-        .route(wire::MASTER_KEYS, post(keys::master))
-        .route(wire::AUTHORITY_KEYS, post(keys::authority))
-        .route("/api/cluster/node-tokens/{node}", get(removal::tokens))
-        .route("/api/cluster/node-tokens/{node}/keep", post(removal::keep_tokens))
-        .route(wire::UNCONFIRMED, get(unconfirmed).post(confirm))
-        .route(wire::RETIRE, post(removal::retire))
-        .route(wire::EDITION, post(choose_edition))
-        .route(wire::EXPEL, post(removal::expel))
+        .get(CLUSTER_INFO, "This agent's role, the cluster's CA, and some control nodes.", info)
+        .with(
+            Route::get(wire::AUTHORITY, "The certificates and revocations of the cluster's CA.", authority)
+                .without_credentials(),
+        )
+        .get(wire::HOLDERS, "The running nodes that have the key of the CA.", holders)
+        .internal(
+            Method::GET,
+            "/api/cluster/reach/{node}",
+            "Tests whether a node's agent responds at its address.",
+            reach,
+        )
+        .internal(Method::GET, wire::ETCD_VERSION, "The version of etcd on this node.", etcd_version)
+        .get(wire::TOKENS, "The join tokens that can still be used.", list_tokens)
+        .post(wire::TOKENS, "Creates a join token. Only this response has its secret.", create_token)
+        .post("/api/cluster/join-tokens/{id}/revoke", "Revokes a join token.", revoke_token)
+        .with(joining.without_credentials().limit(FORM_BYTES_MAX))
+        .internal(Method::POST, wire::MASTER_KEYS, "Gives a control node the master keys.", keys::master)
+        .internal(Method::POST, wire::AUTHORITY_KEYS, "Gives a control node the keys of the CA.", keys::authority)
+        .internal(
+            Method::GET,
+            "/api/cluster/node-tokens/{node}",
+            "The tokens that would end with a node.",
+            removal::tokens,
+        )
+        .internal(
+            Method::POST,
+            "/api/cluster/node-tokens/{node}/keep",
+            "Lets those tokens outlast the node.",
+            removal::keep_tokens,
+        )
+        .get(
+            wire::UNCONFIRMED,
+            "The permissions that an upgrade has added, and that nobody has confirmed.",
+            unconfirmed,
+        )
+        .post(wire::UNCONFIRMED, "Confirms such permissions, and responds with the rest.", confirm)
+        .internal(
+            Method::POST,
+            wire::RETIRE,
+            "Makes a node erase the key of the CA before it is removed.",
+            removal::retire,
+        )
+        .internal(Method::POST, wire::EDITION, "Sets the edition of a new cluster.", choose_edition)
+        .internal(
+            Method::POST,
+            wire::EXPEL,
+            "Revokes the certificates and tokens of a node that has left.",
+            removal::expel,
+        )
         .with_state(Arc::new(ClusterApi {
             agent: setup.agent.clone(),
             folder: Folder::of(&setup.agent.data),
@@ -147,8 +171,12 @@ async fn list_tokens(State(api): Shared) -> Answered<Vec<TokenLine>> {
     Ok(Json(tokens::list(&api.agent).await?))
 }
 
-async fn create_token(State(api): Shared, context: Extension<RequestContext>, body: Bytes) -> Answered<CreatedToken> {
-    Ok(Json(tokens::create(&api.agent, context.caller(), read(body)?).await?))
+async fn create_token(
+    State(api): Shared,
+    context: Extension<RequestContext>,
+    body: JsonBody<wire::TokenRequest>,
+) -> Answered<CreatedToken> {
+    Ok(Json(tokens::create(&api.agent, context.caller(), body.read()?).await?))
 }
 
 async fn revoke_token(State(api): Shared, Path(id): Path<String>) -> Answered<()> {
@@ -161,8 +189,8 @@ async fn unconfirmed(State(api): Shared) -> Answered<BTreeSet<NewPermission>> {
     Ok(Json(new_permissions::unconfirmed(&api.agent.store).await.map_err(wire::unavailable)?))
 }
 
-async fn confirm(State(api): Shared, body: Bytes) -> Answered<BTreeSet<NewPermission>> {
-    let confirmed = read(body)?;
+async fn confirm(State(api): Shared, body: JsonBody<BTreeSet<NewPermission>>) -> Answered<BTreeSet<NewPermission>> {
+    let confirmed = body.read()?;
     api.agent.check_store()?;
     new_permissions::confirm(&api.agent.store, &confirmed).await.map_err(wire::unavailable)?;
     unconfirmed(State(api)).await

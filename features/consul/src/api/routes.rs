@@ -2,10 +2,13 @@
 
 use super::error::Error;
 use super::{Consul, agent, catalog, coordinate, event, health, kv, operator, query, register, session};
+use axum::handler::Handler;
+use axum::http::Method;
 use axum::http::{HeaderMap, StatusCode, Uri};
 use axum::response::IntoResponse;
 use axum::routing::{any, get, put};
 use regrow_api::mount::{Api, CrossOrigin, Dialect, Permission, RequestLine};
+use regrow_api::openapi::Route;
 use regrow_control::access::{Access, Asked, REGISTER, REGISTER_SOME};
 use regrow_model::Kind;
 use regrow_model::registry::Health;
@@ -64,6 +67,22 @@ fn nodes(request: RequestLine<'_>) -> Asked<'static> {
     Asked::Objects(request.access(), Kind::Node)
 }
 
+fn reads<H: Handler<Args, S>, Args: 'static, S: Clone + Send + Sync + 'static>(
+    path: &str,
+    summary: &'static str,
+    handler: H,
+) -> Route<S> {
+    Route::untyped(path, summary, &[Method::GET], get(handler))
+}
+
+fn writes<H: Handler<Args, S>, Args: 'static, S: Clone + Send + Sync + 'static>(
+    path: &str,
+    summary: &'static str,
+    handler: H,
+) -> Route<S> {
+    Route::untyped(path, summary, &[Method::PUT], put(handler))
+}
+
 /// Consul's API.
 pub fn api(consul: Consul) -> Api {
     let keys = get(kv::get).put(kv::put).delete(kv::delete);
@@ -75,73 +94,140 @@ pub fn api(consul: Consul) -> Api {
             is_plain_on_loopback: true,
             ignores_authorization: false,
         })
-        .route("/v1/agent/self", get(agent::own))
-        .route("/v1/agent/members", get(agent::members))
-        .route("/v1/agent/metrics", get(agent::metrics))
-        .route("/v1/agent/monitor", get(agent::monitor))
-        .route("/v1/agent/reload", put(agent::reload))
-        .route("/v1/agent/join/{address}", put(agent::join))
-        .route("/v1/agent/leave", put(agent::leave))
-        .route("/v1/agent/force-leave/{node}", put(agent::force_leave))
-        .route("/v1/agent/maintenance", put(register::maintenance))
-        .route("/v1/agent/services", get(agent::services))
-        .route("/v1/agent/service/{*id}", get(agent::service))
-        .route("/v1/agent/service/register", put(register::service))
-        .route("/v1/agent/service/deregister/{*id}", put(register::remove_service))
-        .route("/v1/agent/service/maintenance/{*id}", put(register::maintenance))
-        .route("/v1/agent/health/service/id/{*id}", get(agent::health_by_id))
-        .route("/v1/agent/health/service/name/{*name}", get(agent::health_by_name))
-        .route("/v1/agent/checks", get(agent::checks))
-        .route("/v1/agent/check/register", put(register::check))
-        .route("/v1/agent/check/deregister/{*id}", put(register::remove_check))
-        .route("/v1/agent/check/pass/{*id}", put(|call| register::heartbeat(call, Health::Passing)))
-        .route("/v1/agent/check/warn/{*id}", put(|call| register::heartbeat(call, Health::Warning)))
-        .route("/v1/agent/check/fail/{*id}", put(|call| register::heartbeat(call, Health::Critical)))
-        .route("/v1/agent/check/update/{*id}", put(register::update_check))
-        .route("/v1/catalog/register", put(register::in_catalog))
-        .route("/v1/catalog/deregister", put(register::remove_from_catalog))
-        .route("/v1/catalog/datacenters", get(catalog::datacenters))
-        .route("/v1/catalog/nodes", get(catalog::nodes))
-        .route("/v1/catalog/node/{*node}", get(catalog::node))
-        .route("/v1/catalog/node-services/{*node}", get(catalog::node_services))
-        .route("/v1/catalog/services", get(catalog::services))
-        .route("/v1/catalog/service/{*name}", get(catalog::service))
-        .route("/v1/catalog/connect/{*name}", get(catalog::mesh))
-        .route("/v1/health/service/{*name}", get(health::service))
-        .route("/v1/health/checks/{*name}", get(health::checks))
-        .route("/v1/health/node/{*node}", get(health::node))
-        .route("/v1/health/state/{state}", get(health::state))
-        .route("/v1/health/connect/{*name}", get(catalog::mesh))
-        .route("/v1/health/ingress/{*name}", get(catalog::mesh))
+        .with(reads("/v1/agent/self", "This agent's settings and its member.", agent::own))
+        .with(reads("/v1/agent/members", "The members of the gossip pool.", agent::members))
+        .with(reads("/v1/agent/metrics", "This agent's metrics.", agent::metrics))
+        .with(reads("/v1/agent/monitor", "Follows this agent's log.", agent::monitor))
+        .with(writes("/v1/agent/reload", "Reads the files of services and checks again.", agent::reload))
+        .with(writes("/v1/agent/join/{address}", "Joins the gossip pool through another member.", agent::join))
+        .with(writes("/v1/agent/leave", "Takes this node out of the cluster.", agent::leave))
+        .with(writes("/v1/agent/force-leave/{node}", "Marks a failed member as one that has left.", agent::force_leave))
+        .with(writes(
+            "/v1/agent/maintenance",
+            "Takes this node's services out of rotation, or back in.",
+            register::maintenance,
+        ))
+        .with(reads("/v1/agent/services", "The services of this node.", agent::services))
+        .with(reads("/v1/agent/service/{*id}", "One service of this node.", agent::service))
+        .with(writes("/v1/agent/service/register", "Registers a service on this node.", register::service))
+        .with(writes("/v1/agent/service/deregister/{*id}", "Removes a service of this node.", register::remove_service))
+        .with(writes(
+            "/v1/agent/service/maintenance/{*id}",
+            "Takes a service of this node out of rotation, or back in.",
+            register::maintenance,
+        ))
+        .with(reads(
+            "/v1/agent/health/service/id/{*id}",
+            "The health of one service of this node.",
+            agent::health_by_id,
+        ))
+        .with(reads(
+            "/v1/agent/health/service/name/{*name}",
+            "The health of this node's services with a name.",
+            agent::health_by_name,
+        ))
+        .with(reads("/v1/agent/checks", "The checks of this node.", agent::checks))
+        .with(writes("/v1/agent/check/register", "Registers a check on this node.", register::check))
+        .with(writes("/v1/agent/check/deregister/{*id}", "Removes a check of this node.", register::remove_check))
+        .with(writes("/v1/agent/check/pass/{*id}", "Reports a TTL check as passing.", |call| {
+            register::heartbeat(call, Health::Passing)
+        }))
+        .with(writes("/v1/agent/check/warn/{*id}", "Reports a TTL check as warning.", |call| {
+            register::heartbeat(call, Health::Warning)
+        }))
+        .with(writes("/v1/agent/check/fail/{*id}", "Reports a TTL check as critical.", |call| {
+            register::heartbeat(call, Health::Critical)
+        }))
+        .with(writes(
+            "/v1/agent/check/update/{*id}",
+            "Sets the state and the output of a TTL check.",
+            register::update_check,
+        ))
+        .with(writes(
+            "/v1/catalog/register",
+            "Registers a node, a service or a check in the catalog.",
+            register::in_catalog,
+        ))
+        .with(writes(
+            "/v1/catalog/deregister",
+            "Removes a node, a service or a check from the catalog.",
+            register::remove_from_catalog,
+        ))
+        .with(reads("/v1/catalog/datacenters", "The name of the one datacenter.", catalog::datacenters))
+        .with(reads("/v1/catalog/nodes", "All nodes.", catalog::nodes))
+        .with(reads("/v1/catalog/node/{*node}", "A node with its services, by their ids.", catalog::node))
+        .with(reads(
+            "/v1/catalog/node-services/{*node}",
+            "A node with the list of its services.",
+            catalog::node_services,
+        ))
+        .with(reads("/v1/catalog/services", "The names and tags of all services.", catalog::services))
+        .with(reads("/v1/catalog/service/{*name}", "The endpoints of a service.", catalog::service))
+        .with(reads("/v1/catalog/connect/{*name}", "An empty list, because there is no service mesh.", catalog::mesh))
+        .with(reads("/v1/health/service/{*name}", "The endpoints of a service, with their checks.", health::service))
+        .with(reads("/v1/health/checks/{*name}", "The checks of a service.", health::checks))
+        .with(reads("/v1/health/node/{*node}", "The checks of a node.", health::node))
+        .with(reads("/v1/health/state/{state}", "The checks in a state.", health::state))
+        .with(reads("/v1/health/connect/{*name}", "An empty list, because there is no service mesh.", catalog::mesh))
+        .with(reads("/v1/health/ingress/{*name}", "An empty list, because there is no service mesh.", catalog::mesh))
         .route("/v1/kv", keys.clone())
         .route("/v1/kv/", keys.clone())
-        .route("/v1/kv/{*key}", keys)
-        .route("/v1/txn", put(kv::txn))
-        .route("/v1/session/create", put(session::create))
-        .route("/v1/session/destroy/{id}", put(session::destroy))
-        .route("/v1/session/renew/{id}", put(session::renew))
-        .route("/v1/session/info/{id}", get(session::info))
-        .route("/v1/session/node/{*node}", get(session::list))
-        .route("/v1/session/list", get(session::list))
-        .route("/v1/query", get(query::list).post(query::save))
-        .route("/v1/query/{query}", get(query::list).put(query::save).delete(query::delete))
-        .route("/v1/query/{query}/execute", get(query::execute))
-        .route("/v1/query/{query}/explain", get(query::explain))
-        .route("/v1/event/fire/{*name}", put(event::fire))
-        .route("/v1/event/list", get(event::list))
-        .route("/v1/coordinate/datacenters", get(coordinate::datacenters))
-        .route("/v1/coordinate/nodes", get(coordinate::nodes))
-        .route("/v1/coordinate/node/{*node}", get(coordinate::node))
-        .route("/v1/coordinate/update", put(coordinate::update))
-        .route("/v1/status/leader", get(operator::leader))
-        .route("/v1/status/peers", get(operator::peers))
-        .route("/v1/operator/raft/configuration", get(operator::raft_configuration))
-        .route("/v1/operator/autopilot/health", get(operator::health))
-        .route("/v1/operator/usage", get(operator::usage))
-        .route("/v1/operator/keyring", any(operator::keyring))
+        .with(Route::untyped(
+            "/v1/kv/{*key}",
+            "Reads, writes or deletes keys.",
+            &[Method::GET, Method::PUT, Method::DELETE],
+            keys,
+        ))
+        .with(writes("/v1/txn", "Runs a transaction.", kv::txn))
+        .with(writes("/v1/session/create", "Creates a session.", session::create))
+        .with(writes("/v1/session/destroy/{id}", "Ends a session.", session::destroy))
+        .with(writes("/v1/session/renew/{id}", "Renews a session.", session::renew))
+        .with(reads("/v1/session/info/{id}", "One session.", session::info))
+        .with(reads("/v1/session/node/{*node}", "The sessions of a node.", session::list))
+        .with(reads("/v1/session/list", "All sessions.", session::list))
+        .with(Route::untyped(
+            "/v1/query",
+            "Lists the prepared queries, or creates one.",
+            &[Method::GET, Method::POST],
+            get(query::list).post(query::save),
+        ))
+        .with(Route::untyped(
+            "/v1/query/{query}",
+            "Reads, replaces or deletes a prepared query.",
+            &[Method::GET, Method::PUT, Method::DELETE],
+            get(query::list).put(query::save).delete(query::delete),
+        ))
+        .with(reads("/v1/query/{query}/execute", "Runs a prepared query.", query::execute))
+        .with(reads("/v1/query/{query}/explain", "The prepared query that a name stands for.", query::explain))
+        .with(writes("/v1/event/fire/{*name}", "Sends a user event.", event::fire))
+        .with(reads("/v1/event/list", "The latest user events.", event::list))
+        .with(reads(
+            "/v1/coordinate/datacenters",
+            "The network coordinates of the control nodes.",
+            coordinate::datacenters,
+        ))
+        .with(reads("/v1/coordinate/nodes", "The network coordinates of all nodes.", coordinate::nodes))
+        .with(reads("/v1/coordinate/node/{*node}", "The network coordinate of a node.", coordinate::node))
+        .with(writes("/v1/coordinate/update", "Takes a network coordinate.", coordinate::update))
+        .with(reads("/v1/status/leader", "The address of the leader.", operator::leader))
+        .with(reads("/v1/status/peers", "The addresses of the control nodes.", operator::peers))
+        .with(reads(
+            "/v1/operator/raft/configuration",
+            "The control nodes, as Raft servers.",
+            operator::raft_configuration,
+        ))
+        .with(reads("/v1/operator/autopilot/health", "The health of the control nodes.", operator::health))
+        .with(reads("/v1/operator/usage", "The numbers of nodes and services.", operator::usage))
+        .with(Route::untyped(
+            "/v1/operator/keyring",
+            "Lists, installs, uses or removes a gossip key.",
+            &[Method::GET, Method::POST, Method::PUT, Method::DELETE],
+            any(operator::keyring),
+        ))
         .route("/v1/acl/{*rest}", any(no_acl))
         .route("/v1/agent/token/{kind}", any(no_acl))
         .route("/v1/{*rest}", any(unsupported))
+        .tagged("consul")
         .with_state(Arc::new(consul))
 }
 

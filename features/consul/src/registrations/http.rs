@@ -2,24 +2,24 @@
 
 use super::{authorize, definition, fields};
 use crate::registry::RegistryApi;
-use axum::body::Bytes;
 use axum::extract::State;
-use axum::routing::post;
 use axum::{Extension, Json};
 use regrow_api::access::RequestContext;
-use regrow_api::mount::{Api, Permission, read, usage};
+use regrow_api::mount::{Api, Permission, usage};
+use regrow_api::openapi::JsonBody;
 use regrow_api::wire::Refusal;
 use regrow_control::access::REGISTER_SOME;
 use regrow_control::features::registry::{AGENT_CHECK, Catalog, Definitions, Operation, Request};
 use regrow_model::registry::{Host, Id, Probe};
 use regrow_model::spec::is_loopback_url;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
 const PERMISSIONS: &[Permission] = &[("/api/registry", |_| REGISTER_SOME)];
 
 /// A change of the registry. The response lists what changed, for people.
-#[derive(Clone, Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RegistryRequest {
     /// The node. Default: that of the agent.
@@ -32,7 +32,7 @@ pub struct RegistryRequest {
 }
 
 /// The operation of a [`RegistryRequest`].
-#[derive(Clone, Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub enum RegistryChange {
     /// Registers what a service file defines.
@@ -57,15 +57,17 @@ pub enum RegistryChange {
 
 /// Regrow's own API of the registry.
 pub fn api(registry: Arc<RegistryApi>) -> Api {
-    Api::new("/api/registry", PERMISSIONS).route("/api/registry", post(change)).with_state(registry)
+    Api::new("/api/registry", PERMISSIONS)
+        .post("/api/registry", "Registers or removes services and checks, as `regrow service` does.", change)
+        .with_state(registry)
 }
 
 async fn change(
     State(registry): State<Arc<RegistryApi>>,
     Extension(context): Extension<RequestContext>,
-    body: Bytes,
+    body: JsonBody<RegistryRequest>,
 ) -> Result<Json<Vec<String>>, Refusal> {
-    let RegistryRequest { node, change, dry_run } = read(body)?;
+    let RegistryRequest { node, change, dry_run } = body.read()?;
     let node = node.map_or_else(|| Ok(registry.node()), |node| Id::new(&node)).map_err(usage)?;
     let request = Request { node, operation: operation(change).map_err(usage)? };
     authorize(&context, &registry, &request).await?;

@@ -10,6 +10,7 @@ use axum::http::{HeaderMap, Method, StatusCode};
 use axum::routing::post;
 use futures_util::StreamExt;
 use regrow_api::mount::{Api, CrossOrigin, Permission, usage};
+use regrow_api::openapi::Route;
 use regrow_api::wire::{Refusal, RefusalKind};
 use regrow_app::context::Context;
 use regrow_control::access::Asked;
@@ -26,7 +27,11 @@ const PERMISSIONS: &[Permission] = &[("/api/deploy-hooks/*", |_| Asked::Signed)]
 
 pub(crate) fn api(apps: Arc<Context>) -> Api {
     let api = Api::new("/api/deploy-hooks", PERMISSIONS).cross_origin(CrossOrigin::Signed).streaming_bodies();
-    api.route("/api/deploy-hooks/{name}", post(pushed).get(pushed)).with_state(apps)
+    let summary =
+        "The webhook of a forge, which makes the app fetch its repository. It needs the secret of the app's `webhook`.";
+    let route =
+        Route::untyped("/api/deploy-hooks/{name}", summary, &[Method::GET, Method::POST], post(pushed).get(pushed));
+    api.with(route.without_credentials()).with_state(apps)
 }
 
 async fn pushed(

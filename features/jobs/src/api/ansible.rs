@@ -22,7 +22,6 @@
 
 use super::form::{self, FORM, cut, is_form};
 use super::http::{CallerContext, JobsApi, by, found, run_id};
-use super::route::{JSON, Route, Shape};
 use super::{Jobs, allowed, set_eip};
 use axum::Json;
 use axum::body::Bytes;
@@ -32,6 +31,7 @@ use axum::response::{IntoResponse, Response};
 use regrow_agent::Agent;
 use regrow_api::AgentError;
 use regrow_api::mount::{Api, CrossOrigin, Permission, is_json, read, usage};
+use regrow_api::openapi::{JSON, Route, Shape};
 use regrow_api::wire::{Refusal, RefusalKind};
 use regrow_control::access::{Access, Asked};
 use regrow_control::features::job::order::RunRequest;
@@ -75,14 +75,15 @@ const PERMISSIONS: &[Permission] = &[
 /// The API for clients of Ansible job servers. Its routes work with and without a slash at the end.
 pub fn api(jobs: Arc<dyn Jobs>, pools: Option<Agent>) -> Api {
     let api = Api::new("/ansible", PERMISSIONS).cross_origin(CrossOrigin::ByHeaders);
-    let add = |api: Api<JobsApi>, Route { path, handler, .. }: Route| {
-        let path = path.trim_end_matches('/');
-        api.route(path, handler.clone()).route(&format!("{path}/"), handler)
+    let add = |api: Api<JobsApi>, route: Route<JobsApi>| {
+        let path = &route.description.path;
+        let other_spelling = path.strip_suffix('/').map_or_else(|| format!("{path}/"), str::to_owned);
+        api.route(&other_spelling, route.handler.clone()).with(route)
     };
     routes().into_iter().fold(api, add).with_state(JobsApi { pools, ..JobsApi::new(jobs) })
 }
 
-pub(super) fn routes() -> Vec<Route> {
+fn routes() -> Vec<Route<JobsApi>> {
     let submitted = |path, what, request: JobRequest| {
         let start = async move |State(api): State<JobsApi>, caller: CallerContext, headers: HeaderMap, body: Bytes| {
             start(&api, request, sent(request, &headers, body)?, caller).await
@@ -107,9 +108,7 @@ pub(super) fn routes() -> Vec<Route> {
         results,
     )
     .answers(StatusCode::OK, "text/plain", Shape::Of(words))
-    .answers(StatusCode::OK, JSON, Shape::Of(result))
-    .refuses(&[RefusalKind::NotFound]);
-    let starts = starts.map(|route| route.refuses(&[RefusalKind::NotFound, RefusalKind::Refused]));
+    .answers(StatusCode::OK, JSON, Shape::Of(result));
     starts.into_iter().chain([results]).map(|route| route.limit(FORM_BYTES_MAX)).collect()
 }
 

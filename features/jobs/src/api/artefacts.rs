@@ -5,7 +5,6 @@
 
 use super::Jobs;
 use super::http::{Answered, CallerContext, JobsApi, ParsedQuery, found, parsed, run_id};
-use super::route::{Route, Shape};
 use crate::wire::{ArtefactLine, ArtefactQuery};
 use axum::Json;
 use axum::body::Body;
@@ -18,24 +17,22 @@ use bytes::Bytes;
 use futures_util::stream;
 use regrow_api::AgentError;
 use regrow_api::mount::not_found;
-use regrow_api::wire::{Refusal, RefusalKind};
+use regrow_api::openapi::{BYTES, Route, Shape};
+use regrow_api::wire::Refusal;
 use regrow_model::RunId;
 use regrow_model::run::{Line, RunEvent};
-use schemars::{Schema, json_schema};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-const BYTES: &str = "application/octet-stream";
-
 /// The routes.
-pub(super) fn routes() -> [Route; 2] {
+pub(super) fn routes() -> [Route<JobsApi>; 2] {
     let list = Route::get("/api/runs/{id}/artefacts", "List the files that the run has left.", list);
     let one = Route::get("/api/runs/{id}/artefact", "Download a file that the run has left.", one).answers(
         StatusCode::OK,
         BYTES,
-        Shape::Of(|_| -> Schema { json_schema!({"type": "string", "format": "binary"}) }),
+        Shape::Binary,
     );
-    [list.refuses(&[RefusalKind::NotFound]), one.refuses(&[RefusalKind::NotFound])]
+    [list, one]
 }
 
 async fn list(

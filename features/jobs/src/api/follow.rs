@@ -15,7 +15,6 @@
 
 use super::Jobs;
 use super::http::{CallerContext, JobsApi, ParsedQuery, found, parsed, run_id};
-use super::route::{Route, Shape};
 use crate::wire::{LogPiece, LogQuery, RunStatus};
 use axum::body::{Body, Bytes};
 use axum::extract::{Path, State};
@@ -24,6 +23,7 @@ use axum::response::{IntoResponse, Response};
 use futures_util::{Stream, StreamExt, stream};
 use regrow_api::AgentError;
 use regrow_api::mount::usage;
+use regrow_api::openapi::{Route, Shape};
 use regrow_api::wire::{Refusal, RefusalKind};
 use regrow_model::RunId;
 use regrow_model::run::{Line, Run};
@@ -72,12 +72,13 @@ enum Update {
 }
 
 /// The routes.
-pub(super) fn routes() -> [Route; 2] {
-    let log = Route::get("/api/runs/{id}/log", "The log of a run: JSON, one object per line.", log)
-        .refuses(&[RefusalKind::NotFound])
-        .answers(StatusCode::OK, "application/x-ndjson", Shape::Of(SchemaGenerator::subschema_for::<Line>));
+pub(super) fn routes() -> [Route<JobsApi>; 2] {
+    let log = Route::get("/api/runs/{id}/log", "The log of a run: JSON, one object per line.", log).answers(
+        StatusCode::OK,
+        "application/x-ndjson",
+        Shape::of::<Line>(),
+    );
     let events = Route::get("/api/runs/{id}/events", "Follows a run until it ends.", events)
-        .refuses(&[RefusalKind::NotFound])
         .header(
             "Last-Event-ID",
             false,

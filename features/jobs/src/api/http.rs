@@ -1,41 +1,22 @@
 //! Jobs and runs over HTTP: what the command line uses.
-//!
-//! | request | response |
-//! |---|---|
-//! | `GET /api/jobs`, `/api/jobs/{name}` | [`Job`]s by name; one |
-//! | `GET /api/schedules` | [`ScheduleLine`]s |
-//! | `GET /api/workers` | [`Worker`]s |
-//! | `GET /api/runs?job=&state=&ended=&limit=` | [`Run`]s, the newest first |
-//! | `POST /api/runs` of a [`Submit`] | [`Accepted`] |
-//! | `GET /api/runs/{id}` | [`RunDetail`] |
-//! | `POST /api/runs/{id}/cancel` | [`Cancelled`] |
-//! | `POST /api/runs/{id}/retry` of an [`RetryRequest`] | [`Accepted`] |
-//! | `GET /api/runs/{id}/log?follow=&after=` | a [`regrow_model::run::Line`] a line |
-//! | `GET /api/runs/{id}/events?after=` | server-sent events: see [`super::follow`] |
-//! | `GET /api/runs/{id}/artefacts`, `…/artefact?name=` | [`ArtefactLine`](crate::wire::ArtefactLine)s; bytes: see [`super::artefacts`] |
-//! | `GET /api/openapi.json` | these routes, [`super::webhooks`] and [`super::ansible`] as an OpenAPI document: see [`super::openapi`] |
 
 use super::follow::{self, Followers};
-use super::route::{JSON, JsonBody, OptionalJsonBody, Route, Shape};
-use super::{Jobs, allowed, ansible, artefacts, openapi, webhooks};
+use super::{Jobs, allowed, artefacts};
 use crate::wire::{Accepted, Cancelled, RUNS_LISTED_MAX, RetryRequest, RunDetail, RunsQuery, ScheduleLine, Submit};
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Path, Query, State};
-use axum::http::{StatusCode, header};
-use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use regrow_agent::Agent;
 use regrow_api::access::RequestContext;
 use regrow_api::mount::{Api, Permission, name, not_found, usage};
-use regrow_api::wire::{Refusal, RefusalKind};
+use regrow_api::openapi::{JsonBody, Route};
+use regrow_api::wire::Refusal;
 use regrow_control::access::{Access, Asked};
 use regrow_model::run::{Run, Worker};
 use regrow_model::spec::Job;
 use regrow_model::{Kind, Name, RunId};
-use schemars::SchemaGenerator;
-use serde_json::{Map, Value};
 use std::collections::BTreeMap;
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 
 /// The state of the handlers.
 #[derive(Clone)]
@@ -62,46 +43,29 @@ const PERMISSIONS: &[Permission] = &[
     ("/api/jobs/*", |request| Asked::SomeObjects(request.access(), Kind::Job)),
     ("/api/runs/*", |request| Asked::SomeObjects(request.access(), Kind::Job)),
     ("/api/workers", |request| Asked::Objects(request.access(), Kind::Job)),
-    ("/api/openapi.json", |request| Asked::SomeObjects(request.access(), Kind::Job)),
     ("/api/schedules/*", |request| Asked::Objects(request.access(), Kind::Schedule)),
 ];
 
 /// The API of jobs and runs.
 pub fn api(jobs: Arc<dyn Jobs>) -> Api {
-    let add = |api: Api<JobsApi>, route: Route| api.route(route.path, route.handler);
-    routes().into_iter().fold(Api::new("/api", PERMISSIONS), add).with_state(JobsApi::new(jobs))
+    routes().into_iter().fold(Api::new("/api", PERMISSIONS), Api::with).tagged("jobs").with_state(JobsApi::new(jobs))
 }
 
-fn routes() -> Vec<Route> {
-    use RefusalKind::{NotFound, Refused};
+fn routes() -> Vec<Route<JobsApi>> {
     let mut routes = vec![
         Route::get("/api/jobs", "The jobs of the spec, by name.", list),
-        Route::get("/api/jobs/{name}", "A job.", show).refuses(&[NotFound]),
+        Route::get("/api/jobs/{name}", "A job.", show),
         Route::get("/api/schedules", "The schedules, and when each is due next.", schedules),
         Route::get("/api/workers", "The workers that are alive.", workers),
         Route::get("/api/runs", "Runs, the newest first.", runs),
-        Route::post("/api/runs", "Accepts a run of a job. It is durable when the response arrives.", submit)
-            .refuses(&[NotFound, Refused]),
-        Route::get("/api/runs/{id}", "A run, and why it waits.", run).refuses(&[NotFound]),
-        Route::post("/api/runs/{id}/cancel", "Ends a run.", cancel).refuses(&[NotFound, Refused]),
-        Route::post("/api/runs/{id}/retry", "Accepts a new run with the parameters of one that has ended.", retry)
-            .refuses(&[NotFound, Refused]),
+        Route::post("/api/runs", "Accepts a run of a job. It is durable when the response arrives.", submit),
+        Route::get("/api/runs/{id}", "A run, and why it waits.", run),
+        Route::post("/api/runs/{id}/cancel", "Ends a run.", cancel),
+        Route::post("/api/runs/{id}/retry", "Accepts a new run with the parameters of one that has ended.", retry),
     ];
     routes.extend(follow::routes());
     routes.extend(artefacts::routes());
-    let object = Shape::Of(SchemaGenerator::subschema_for::<Map<String, Value>>);
-    let told = Route::get("/api/openapi.json", "This document.", document).answers(StatusCode::OK, JSON, object);
-    routes.push(told);
     routes
-}
-
-/// The document is made once.
-async fn document() -> Result<Response, Refusal> {
-    static DOCUMENT: LazyLock<String> = LazyLock::new(|| {
-        let all: Vec<Route> = routes().into_iter().chain([webhooks::route()]).chain(ansible::routes()).collect();
-        format!("{:#}\n", openapi::document(&all))
-    });
-    Ok(([(header::CONTENT_TYPE, JSON)], DOCUMENT.as_str()).into_response())
 }
 
 async fn list(State(api): State<JobsApi>, caller: CallerContext) -> Answered<BTreeMap<Name, Job>> {
@@ -132,7 +96,7 @@ async fn runs(State(api): State<JobsApi>, caller: CallerContext, query: ParsedQu
 }
 
 async fn submit(State(api): State<JobsApi>, caller: CallerContext, body: JsonBody<Submit>) -> Answered<Accepted> {
-    let JsonBody(Submit { job, request }) = body;
+    let Submit { job, request } = body.read()?;
     let request = allowed::request(&caller, &job, request)?;
     let id = api.jobs.submit(job, request, by(&caller)).await?;
     Ok(Json(Accepted { id }))
@@ -157,8 +121,9 @@ async fn retry(
     State(api): State<JobsApi>,
     caller: CallerContext,
     Path(id): Path<String>,
-    OptionalJsonBody(retry): OptionalJsonBody<RetryRequest>,
+    body: JsonBody<RetryRequest>,
 ) -> Answered<Accepted> {
+    let retry = body.read_or_default()?;
     let id = run_id(&id)?;
     allowed::change(&*api.jobs, &caller, &id).await?;
     let id = api.jobs.retry(id, retry, by(&caller)).await?;

@@ -6,8 +6,6 @@ mod artefacts;
 mod follow;
 mod form;
 pub mod http;
-mod openapi;
-mod route;
 mod set_eip;
 pub mod webhooks;
 

@@ -17,7 +17,6 @@
 use super::Jobs;
 use super::form::{self, FORM, is_form};
 use super::http::{Answered, JobsApi};
-use super::route::{JSON, Route, Shape};
 use crate::wire::Accepted;
 use axum::Json;
 use axum::body::Bytes;
@@ -26,12 +25,12 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use regrow_api::AgentError;
 use regrow_api::mount::{Api, CrossOrigin, Permission, is_json, name, read, usage};
+use regrow_api::openapi::{JSON, Route, Shape};
 use regrow_api::signature::is_hmac;
 use regrow_api::wire::{Refusal, RefusalKind};
 use regrow_control::access::Asked;
 use regrow_control::features::job::order::RunRequest;
 use regrow_model::Name;
-use schemars::SchemaGenerator;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -46,23 +45,21 @@ const PERMISSIONS: &[Permission] = &[("/api/hooks/*", |_| Asked::Signed)];
 
 /// The API of webhooks.
 pub fn api(jobs: Arc<dyn Jobs>) -> Api {
-    let Route { path, handler, .. } = route();
     let api = Api::new("/api/hooks", PERMISSIONS).cross_origin(CrossOrigin::Signed);
-    api.route(path, handler).with_state(JobsApi::new(jobs))
+    api.with(route()).tagged("jobs").with_state(JobsApi::new(jobs))
 }
 
-pub(super) fn route() -> Route {
+fn route() -> Route<JobsApi> {
     Route::post("/api/hooks/{job}", "Starts a run of a job that has a webhook.", hook)
-        .signed()
+        .without_credentials()
         .limit(BODY_BYTES_MAX)
         .header("X-Hub-Signature-256", true, "`sha256=` and the HMAC-SHA256 of the body in hexadecimal.")
         .header("X-GitHub-Delivery", false, "The id of the delivery. A repeated one starts no second run.")
         .header("Idempotency-Key", false, "The same for other senders than GitHub.")
         .header("X-GitHub-Event", false, "A `ping` starts nothing.")
-        .body(&[JSON, FORM], true, Shape::Of(SchemaGenerator::subschema_for::<Fields>))
-        .answers(StatusCode::OK, JSON, Shape::Of(SchemaGenerator::subschema_for::<Accepted>))
+        .body(&[JSON, FORM], true, Shape::of::<Fields>())
+        .answers(StatusCode::OK, JSON, Shape::of::<Accepted>())
         .answers(StatusCode::NO_CONTENT, JSON, Shape::Empty)
-        .refuses(&[RefusalKind::Denied, RefusalKind::NotFound, RefusalKind::Refused])
 }
 
 /// The fields of a body. Those that are parameters of the job count.

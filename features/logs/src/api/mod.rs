@@ -1,21 +1,17 @@
 //! The logs of all nodes over HTTP.
-//!
-//! | request | response |
-//! |---|---|
-//! | `POST /api/logs/search` of a [`SearchRequest`] | [`SearchResponse`] |
-//! | `GET /api/logs/status?node=` | [`LogsStatus`] |
-//! | `POST /api/logs/load` of a [`LoadRequest`] | [`Reply`] |
 
 use crate::ship::Reply;
 use crate::tasks::LogArchive;
 use crate::wire::{LogsStatus, SearchRequest, SearchResponse, StatusQuery};
 use axum::body::Bytes;
-use axum::extract::{DefaultBodyLimit, Query, State};
-use axum::routing::{get, post};
+use axum::extract::{Query, State};
+use axum::http::Method;
+use axum::routing::post;
 use axum::{Extension, Json};
 use regrow_agent::api::app_access::AppObjects;
 use regrow_api::access::{Caller, RequestContext};
 use regrow_api::mount::{Api, Permission, read};
+use regrow_api::openapi::{JsonBody, Route};
 use regrow_api::wire::Refusal;
 use regrow_control::access::{Access, Asked};
 use regrow_model::Kind;
@@ -60,9 +56,17 @@ fn limit_to_apps(request: &mut SearchRequest, own: &AppObjects) {
 
 pub(crate) fn api(logs: Arc<LogArchive>) -> Api {
     Api::new("/api/logs", PERMISSIONS)
-        .route("/api/logs/search", post(search))
-        .route("/api/logs/status", get(status))
-        .route("/api/logs/load", post(load).layer(DefaultBodyLimit::max(LOAD_BYTES_MAX)))
+        .post("/api/logs/search", "Searches the logs of all nodes.", search)
+        .get("/api/logs/status", "The size of each node's archive, and the state of its shipping.", status)
+        .with(
+            Route::internal(
+                "/api/logs/load",
+                "Sends lines to a log server, for `regrow logs --into`.",
+                Method::POST,
+                post(load),
+            )
+            .limit(LOAD_BYTES_MAX),
+        )
         .with_state(logs)
 }
 
@@ -71,9 +75,9 @@ type Backend = State<Arc<LogArchive>>;
 async fn search(
     logs: Backend,
     context: Extension<RequestContext>,
-    body: Bytes,
+    body: JsonBody<SearchRequest>,
 ) -> Result<Json<SearchResponse>, Refusal> {
-    search_as(&logs, context.caller(), read(body)?).await.map(Json)
+    search_as(&logs, context.caller(), body.read()?).await.map(Json)
 }
 
 async fn status(logs: Backend, Query(query): Query<StatusQuery>) -> Result<Json<LogsStatus>, Refusal> {

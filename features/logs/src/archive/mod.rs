@@ -11,6 +11,7 @@ pub(crate) mod tail;
 use crate::{Log, Source};
 use regrow_sys::file::if_exists;
 use regrow_sys::lock;
+use schemars::JsonSchema;
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -44,7 +45,8 @@ pub struct Retention {
 }
 
 /// The archive usage of a group or a job on one node.
-#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "ArchiveUsage")]
 pub struct Usage {
     /// Lines that are kept.
     pub lines: u64,

@@ -3,6 +3,7 @@
 use crate::decide::grouping::Aggregates;
 use crate::decide::line::{Line, Stream};
 use crate::decide::source::Source;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -10,7 +11,7 @@ use std::collections::BTreeMap;
 pub(crate) const TEXT_BYTES_MAX: usize = 32 << 20;
 
 /// The result of a search.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Found {
     /// The newest first.
     pub hits: Vec<Hit>,
@@ -24,7 +25,7 @@ pub struct Found {
 }
 
 /// A line that a search shows. Hits are ordered by time, and within a millisecond as their source wrote them.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 pub struct Hit {
     /// When it was written.
     pub time: u64,

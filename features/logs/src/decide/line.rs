@@ -2,12 +2,14 @@
 //!
 //! The text is not escaped, so a search finds in a chunk the very bytes that the program wrote.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::io::Write;
 
 /// Where a line was written.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
+#[schemars(rename = "LogStream")]
 pub enum Stream {
     /// Standard output.
     #[default]
@@ -41,7 +43,7 @@ pub struct Lines {
 }
 
 /// The numbers and times of consecutive lines.
-#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct Span {
     pub first: u64,
     pub count: u64,

@@ -1,11 +1,13 @@
 //! The sources of log lines.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
 /// A source of log lines. As text, and as the name of its folder: `instance.web-0`, `job.backup`.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "String", into = "String")]
+#[schemars(rename = "LogSource")]
 pub enum Source {
     /// An instance, through all its restarts: `GROUP-SLOT`.
     Instance(String),

@@ -3,6 +3,7 @@
 use regrow_backoff::Backoff;
 use regrow_model::spec::Topic;
 use regrow_model::{Digest, Kind, Name, Ref, Time};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -46,7 +47,7 @@ pub struct MessageId {
 }
 
 /// An incident as people and webhooks see it.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Notice {
     /// The same in all notices of an incident.
     pub incident: Digest,

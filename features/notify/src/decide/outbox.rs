@@ -4,6 +4,7 @@ use super::{Delivery, Incident, Ledger, MessageId, Notice, Operation, SendError}
 use regrow_backoff::Backoff;
 use regrow_model::spec::{Destination, NotifyTarget, Topic};
 use regrow_model::{Digest, Name, Time};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -12,7 +13,7 @@ const BATCH_MIN: Duration = Duration::from_secs(2);
 const BATCH_MAX: Duration = Duration::from_secs(3_600);
 
 /// Deliveries that failed in a row.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct SendFailure {
     /// Why the last one failed.
     pub error: String,

@@ -1,6 +1,7 @@
 //! Silences: for a time, the incidents of an object are tracked but not reported.
 
 use regrow_model::{Kind, Ref, Time};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -10,7 +11,7 @@ const REASON_BYTES_MAX: usize = 500;
 const LENGTH_MAX: Duration = Duration::from_secs(31 * 24 * 3_600);
 
 /// A time without messages about an object.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Silence {
     /// The cluster stands for all objects.
     pub object: Ref,

@@ -2,6 +2,7 @@
 
 use super::traffic::Counts;
 use regrow_model::{Name, Time};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -10,7 +11,7 @@ pub const HISTORY_MINUTES: u64 = 7 * 24 * 60;
 pub(crate) const MINUTE_MS: u64 = 60_000;
 
 /// A span of time in equal steps.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Window {
     /// Its start, in minutes since the Unix epoch.
     pub first_minute: u64,
@@ -21,7 +22,7 @@ pub struct Window {
 }
 
 /// Which traffic is wanted.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct HistoryRequest {
     /// Their traffic is summed up.
     pub routes: Vec<Name>,
@@ -30,7 +31,7 @@ pub struct HistoryRequest {
 }
 
 /// The traffic in a [`Window`].
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct History {
     /// For each step, the oldest first.
     pub steps: Vec<Counts>,

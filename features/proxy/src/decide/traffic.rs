@@ -4,6 +4,7 @@ use super::history::MINUTE_MS;
 use super::rotation::endpoint_of;
 use super::stat::{Stat, Subject};
 use regrow_model::{Name, Time};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::AddAssign;
@@ -14,7 +15,7 @@ pub const RECENT_MINUTES: u64 = 5;
 const KEPT_MINUTES: u64 = 60;
 
 /// The traffic of one node, or the sum of all.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Traffic {
     /// When it was read.
     pub at: Time,
@@ -25,7 +26,7 @@ pub struct Traffic {
 }
 
 /// The traffic of a route.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct RouteTraffic {
     /// With the requests that the proxy has answered itself.
     pub all: Series,
@@ -34,7 +35,8 @@ pub struct RouteTraffic {
 }
 
 /// Figures over time.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "TrafficSeries")]
 pub struct Series {
     /// Requests and connections in progress.
     pub active: u64,
@@ -45,7 +47,8 @@ pub struct Series {
 }
 
 /// The figures of some requests.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "RequestCounts")]
 pub struct Counts {
     /// Requests, or connections of a TCP route.
     pub requests: u64,

@@ -4,18 +4,21 @@ use super::{Addressee, FindImage, FoundImage, PushedImage};
 use crate::docker::DockerApi;
 use axum::body::{Body, Bytes};
 use axum::extract::{FromRequestParts, Path, Query, State};
+use axum::http::Method;
 use axum::http::request::Parts;
-use axum::routing::{get, post, put};
 use axum::{Extension, Json};
 use futures_util::StreamExt;
 use regrow_api::access::RequestContext;
 use regrow_api::mount::{Api, Permission, RequestLine, name, read, usage};
+use regrow_api::openapi::DescribeArgument;
+use regrow_api::openapi::JsonBody;
 use regrow_api::wire::Refusal;
 use regrow_control::access::{Access, Asked};
 use regrow_control::doctor::Finding;
 use regrow_control::features::image::unused::Resource;
 use regrow_model::image::ImageName;
 use regrow_model::{Kind, Name};
+use schemars::JsonSchema;
 use serde::Deserialize;
 use std::io;
 use std::sync::Arc;
@@ -38,17 +41,31 @@ fn asked(request: RequestLine<'_>) -> Asked<'static> {
 /// The API of the nodes' Docker.
 pub fn api(docker: Arc<DockerApi>) -> Api {
     Api::new("/api/docker", PERMISSIONS)
-        .route("/api/docker/nodes", get(nodes))
-        .route("/api/docker/nodes/{node}/findings", get(findings))
-        .route("/api/docker/nodes/{node}/unused", get(unused))
-        .route("/api/docker/nodes/{node}/prune", post(prune))
-        .route("/api/docker/nodes/{node}/find", post(find))
-        .route("/api/docker/nodes/{node}/layers", post(layers))
-        .route("/api/docker/nodes/{node}/image", put(load))
+        .get("/api/docker/nodes", "The nodes that run containers.", nodes)
+        .get("/api/docker/nodes/{node}/findings", "The problems of a node's Docker, for `regrow doctor`.", findings)
+        .get(
+            "/api/docker/nodes/{node}/unused",
+            "The containers, images and volumes that nothing on a node uses.",
+            unused,
+        )
+        .post("/api/docker/nodes/{node}/prune", "Removes one of those.", prune)
+        .internal(
+            Method::POST,
+            "/api/docker/nodes/{node}/find",
+            "Looks an image up, on a node or in its registry.",
+            find,
+        )
+        .internal(
+            Method::POST,
+            "/api/docker/nodes/{node}/layers",
+            "Counts the layers of an image that a node has already.",
+            layers,
+        )
+        .internal(Method::PUT, "/api/docker/nodes/{node}/image", "Loads an image from an archive.", load)
         .with_state(docker)
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 struct NodesQuery {
     image: Option<String>,
 }
@@ -62,6 +79,8 @@ impl<S: Send + Sync> FromRequestParts<S> for Addressee {
     }
 }
 
+impl DescribeArgument for Addressee {}
+
 async fn nodes(docker: Backend, Query(query): Query<NodesQuery>) -> Answered<Vec<Name>> {
     Ok(Json(docker.nodes(query.image).await?))
 }
@@ -74,8 +93,8 @@ async fn unused(docker: Backend, at: Addressee) -> Answered<Vec<Resource>> {
     Ok(Json(docker.unused(at).await?))
 }
 
-async fn prune(docker: Backend, at: Addressee, body: Bytes) -> Answered<()> {
-    Ok(docker.prune(at, read(body)?).await.map(Json)?)
+async fn prune(docker: Backend, at: Addressee, body: JsonBody<Resource>) -> Answered<()> {
+    Ok(docker.prune(at, body.read()?).await.map(Json)?)
 }
 
 async fn find(

@@ -1,24 +1,15 @@
 //! Members over HTTP: what the command line uses.
-//!
-//! | request | response |
-//! |---|---|
-//! | `GET /api/members?status=&name=` | [`MemberLine`]s by name |
-//! | `POST /api/join` of a [`JoinRequest`] | [`JoinResponse`] |
-//! | `POST /api/leave` | `{}` |
-//! | `POST /api/gossip/event` of a [`UserEvent`], `…/tags` of a [`TagsChange`], `…/force-leave` of a [`ForceLeave`] | `{}` |
-//! | `POST /api/gossip/query` of an [`ClusterQuery`] | a [`QueryLine`] a line |
-//! | `POST /api/gossip/keys` of a [`KeysRequest`] | [`KeysResponse`] |
-//! | `GET /api/gossip/rtt?from=&to=` | [`Rtt`] |
-//! | `GET /api/gossip/monitor?level=` | a line of the log a line |
 
 use super::{MemberList, MembershipError, QueryAnswer};
 use crate::gossip::GossipHandle;
 use axum::Json;
-use axum::body::Bytes;
 use axum::extract::{Query, State};
+use axum::http::StatusCode;
 use axum::response::Response;
-use axum::routing::{any, get, post};
-use regrow_api::mount::{Api, Permission, lines, read, usage};
+use axum::routing::any;
+use regrow_api::mount::{Api, Permission, lines, usage};
+use regrow_api::openapi::LINES;
+use regrow_api::openapi::{JsonBody, Route, Shape};
 use regrow_api::wire::members::{
     ClusterQuery, ForceLeave, JoinRequest, JoinResponse, KeysRequest, KeysResponse, MemberLine, QueryLine, Rtt,
     TagsChange, UserEvent,
@@ -28,6 +19,7 @@ use regrow_control::access::{Access, Asked};
 use regrow_gossip::wire::{Filter, Key};
 use regrow_gossip::{CommandError, Input, KeyOp, Member, QueryRequest};
 use regrow_model::Kind;
+use schemars::JsonSchema;
 use serde::Deserialize;
 use std::time::Duration;
 use tokio::sync::{broadcast, mpsc};
@@ -59,16 +51,24 @@ const PERMISSIONS: &[Permission] = &[
 pub fn api(membership: Option<Shared>) -> Api {
     let Some(membership) = membership else { return without_gossip() };
     Api::new("/api", PERMISSIONS)
-        .route("/api/members", get(members))
-        .route("/api/join", post(join))
-        .route("/api/leave", post(leave))
-        .route("/api/gossip/event", post(fire))
-        .route("/api/gossip/query", post(ask))
-        .route("/api/gossip/tags", post(retag))
-        .route("/api/gossip/force-leave", post(force_leave))
-        .route("/api/gossip/keys", post(rekey))
-        .route("/api/gossip/rtt", get(rtt))
-        .route("/api/gossip/monitor", get(monitor))
+        .get("/api/members", "The members of the gossip pool.", members)
+        .post("/api/join", "Joins the gossip pool through other members.", join)
+        .post("/api/leave", "Takes this agent out of the gossip pool.", leave)
+        .post("/api/gossip/event", "Sends a user event to all members.", fire)
+        .with(
+            Route::post("/api/gossip/query", "Sends a query to the members, and streams their responses.", ask)
+                .answers_lines::<QueryLine>(),
+        )
+        .post("/api/gossip/tags", "Changes this agent's tags.", retag)
+        .post("/api/gossip/force-leave", "Marks a failed member as one that has left.", force_leave)
+        .post("/api/gossip/keys", "Lists, installs, uses or removes a gossip key on all members.", rekey)
+        .get("/api/gossip/rtt", "The estimated round-trip time between two members.", rtt)
+        .with(Route::get("/api/gossip/monitor", "Follows this agent's log, as lines of text.", monitor).answers(
+            StatusCode::OK,
+            LINES,
+            Shape::Binary,
+        ))
+        .tagged("gossip")
         .with_state(membership)
 }
 
@@ -89,7 +89,7 @@ pub fn line(member: Member) -> MemberLine {
     }
 }
 
-#[derive(Deserialize, Default)]
+#[derive(Deserialize, Default, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct MembersQuery {
     status: Option<String>,
@@ -105,8 +105,8 @@ async fn members(State(shared): State<Shared>, Query(query): Query<MembersQuery>
     Ok(Json(wanted.collect()))
 }
 
-async fn join(State(shared): State<Shared>, body: Bytes) -> Answered<JoinResponse> {
-    let JoinRequest { addresses, replay } = read(body)?;
+async fn join(State(shared): State<Shared>, body: JsonBody<JoinRequest>) -> Answered<JoinResponse> {
+    let JoinRequest { addresses, replay } = body.read()?;
     let result = shared.join(addresses, !replay).await?;
     if result.joined.is_empty() {
         let why = result.failed.iter().map(|(address, why)| format!("\n  {address}: {why}")).collect::<String>();
@@ -121,14 +121,14 @@ async fn leave(State(shared): State<Shared>) -> Answered<Nothing> {
     Ok(Json(Nothing::new()))
 }
 
-async fn fire(State(shared): State<Shared>, body: Bytes) -> Answered<Nothing> {
-    let UserEvent { name, payload, coalesce } = read(body)?;
+async fn fire(State(shared): State<Shared>, body: JsonBody<UserEvent>) -> Answered<Nothing> {
+    let UserEvent { name, payload, coalesce } = body.read()?;
     shared.command(Input::UserEvent { name, payload: payload.into_bytes(), coalesce }).await?;
     Ok(Json(Nothing::new()))
 }
 
-async fn ask(State(shared): State<Shared>, body: Bytes) -> Result<Response, Refusal> {
-    let ask: ClusterQuery = read(body)?;
+async fn ask(State(shared): State<Shared>, body: JsonBody<ClusterQuery>) -> Result<Response, Refusal> {
+    let ask: ClusterQuery = body.read()?;
     let nodes = (!ask.nodes.is_empty()).then_some(Filter::Nodes(ask.nodes));
     let tags = ask.tags.into_iter().map(|(tag, expr)| Filter::Tag { tag, expr });
     let request = QueryRequest {
@@ -159,8 +159,8 @@ async fn ask(State(shared): State<Shared>, body: Bytes) -> Result<Response, Refu
     Ok(lines(told))
 }
 
-async fn retag(State(shared): State<Shared>, body: Bytes) -> Answered<Nothing> {
-    let TagsChange { set, delete } = read(body)?;
+async fn retag(State(shared): State<Shared>, body: JsonBody<TagsChange>) -> Answered<Nothing> {
+    let TagsChange { set, delete } = body.read()?;
     let mut tags = own_tags(&shared.member_list().await?);
     tags.retain(|name, _| !delete.contains(name));
     tags.extend(set);
@@ -173,14 +173,14 @@ pub fn own_tags(list: &MemberList) -> regrow_gossip::wire::Tags {
     list.members.iter().find(|member| member.name == list.name).map(|me| me.tags.clone()).unwrap_or_default()
 }
 
-async fn force_leave(State(shared): State<Shared>, body: Bytes) -> Answered<Nothing> {
-    let ForceLeave { name, prune } = read(body)?;
+async fn force_leave(State(shared): State<Shared>, body: JsonBody<ForceLeave>) -> Answered<Nothing> {
+    let ForceLeave { name, prune } = body.read()?;
     shared.command(Input::ForceLeave { name, prune }).await?;
     Ok(Json(Nothing::new()))
 }
 
-async fn rekey(State(shared): State<Shared>, body: Bytes) -> Answered<KeysResponse> {
-    let KeysRequest { op, key } = read(body)?;
+async fn rekey(State(shared): State<Shared>, body: JsonBody<KeysRequest>) -> Answered<KeysResponse> {
+    let KeysRequest { op, key } = body.read()?;
     let parse = |key: &str| Key::from_base64(key).map_err(|error| usage(format!("not a gossip key: {error}")));
     let op = match op.as_str() {
         "list" => KeyOp::List,
@@ -200,7 +200,7 @@ async fn rekey(State(shared): State<Shared>, body: Bytes) -> Answered<KeysRespon
     }))
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct RttQuery {
     from: Option<String>,
@@ -222,7 +222,7 @@ async fn rtt(State(shared): State<Shared>, Query(query): Query<RttQuery>) -> Ans
     Ok(Json(Rtt { from, to: query.to, seconds }))
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct MonitorQuery {
     level: Option<String>,

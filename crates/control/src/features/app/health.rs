@@ -15,6 +15,7 @@ use regrow_model::observed::{EndpointState, Stage};
 use regrow_model::plan::Rule;
 use regrow_model::primary::{ELECTION_TIME, PrimaryState};
 use regrow_model::{Definition, Digest, Kind, Name, Ref, Revision, Time, View, observed};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -38,8 +39,9 @@ const LAST_LINES_BYTES: usize = 1_100;
 const REFETCH_GRACE: Duration = Duration::from_secs(45);
 
 /// The state of a release's objects. The worst is the greatest.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
+#[schemars(rename = "AppHealth")]
 pub enum Health {
     /// All of them work.
     #[default]

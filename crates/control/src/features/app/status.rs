@@ -11,11 +11,12 @@ use regrow_model::app::App;
 use regrow_model::app::{Commit, CommitId, Edition, Fingerprint, Phase, Prefix, Project, Rollout, Source, Verdict};
 use regrow_model::database::{DatabaseChange, DatabaseRecord, archive_group};
 use regrow_model::{Domain, InstanceId, Kind, Name, Ref, Revision, Time};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
 /// A deploy at a glance.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct DeployStatus {
     /// Its name.
     pub name: Name,
@@ -39,7 +40,7 @@ pub struct DeployStatus {
 }
 
 /// The state of a deploy. If several apply, it is the first of them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Progress {
     /// A commit is being rolled out or back, or is about to be.
@@ -57,7 +58,7 @@ pub enum Progress {
 }
 
 /// All that is known of a deploy.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct DeployDetails {
     /// The summary.
     #[serde(flatten)]

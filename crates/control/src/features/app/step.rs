@@ -4,11 +4,13 @@ use super::deploy::Deploy;
 use regrow_model::Kind;
 use regrow_model::app::Phase;
 use regrow_model::desired::Goal;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The step that a rollout is at.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
+#[schemars(rename = "RolloutStep")]
 pub enum Step {
     /// The nodes get the files.
     Files,

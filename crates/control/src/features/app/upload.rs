@@ -14,6 +14,7 @@ use regrow_model::key::{Change, Record};
 use regrow_model::secret::SealedValue;
 use regrow_model::spec::EnvironmentValue;
 use regrow_model::{CauseId, Domain, Name, Recorded, Time, View, desired};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -33,7 +34,7 @@ pub struct Upload {
 }
 
 /// The flags of `regrow deploy` that become settings of the deploy. Those that are not given stay as they are.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct UploadSettings {
     /// The name of the copy. Each upload of a copy has it.

@@ -3,10 +3,11 @@
 use regrow_model::canary::{Sample, Verdict};
 use regrow_model::spec::Share;
 use regrow_model::{Name, Time, View};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The canary of a group's newest version.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct CanaryStatus {
     /// Its group.
     pub group: Name,

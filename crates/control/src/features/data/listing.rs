@@ -5,11 +5,12 @@ use regrow_model::app::owner;
 use regrow_model::data::{DataState, Dataset};
 use regrow_model::observed::Data;
 use regrow_model::{Digest, InstanceId, Kind, Name, Ref, Revision, View};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// One folder, file or volume.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DataStatus {
     /// Its node.
     pub node: Name,
@@ -30,7 +31,7 @@ pub struct DataStatus {
 }
 
 /// Whether a group uses data. If slots share the data, the first of their states counts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum DataUse {
     /// An instance runs on it, or is to start on it.

@@ -2,13 +2,14 @@
 
 use crate::apply::difference::Difference;
 use regrow_model::{InstanceId, Name};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// Risks that a refusal names.
 const NAMED_MAX: usize = 5;
 
 /// An effect of a change on data that its author may not intend.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error, JsonSchema)]
 #[serde(tag = "risk", rename_all = "snake_case")]
 #[expect(missing_docs, reason = "the messages say what the variants and their fields are")]
 pub enum DataRisk {

@@ -10,6 +10,7 @@ use regrow_model::data::{DataLocation, ExpectedData};
 use regrow_model::observed::{Data, Phase};
 use regrow_model::spec::{Backups, Engine, GroupBackup};
 use regrow_model::{InstanceId, Kind, Name, Ref, Standing, Time, View};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::path::{Component, Path};
@@ -45,7 +46,7 @@ pub struct DataSource {
 }
 
 /// The slots that a command is for. The default selects all.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Selection {
     /// Only those of the app whose records have this name.

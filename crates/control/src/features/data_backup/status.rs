@@ -7,6 +7,7 @@ use regrow_model::app::App;
 use regrow_model::backup::{BackupCatalog, BackupPlace, BackupStep, DataBackup, Integrity, ListedBackup, Restore};
 use regrow_model::primary::PrimaryState;
 use regrow_model::{InstanceId, Name, Revision, Time, View};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -14,7 +15,7 @@ use std::time::Duration;
 const KEY_UNSEEN: &str = "unreadable if this cluster is lost: run `regrow backup key`, and keep the key elsewhere";
 
 /// The backups of one slot at a glance.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct DataBackupStatus {
     /// The slot.
     pub instance: InstanceId,
@@ -24,7 +25,7 @@ pub struct DataBackupStatus {
 }
 
 /// The backups of a slot or of the cluster at a glance.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct BackupState {
     /// Whether it gets regular backups.
     pub is_scheduled: bool,
@@ -43,7 +44,7 @@ pub struct BackupState {
 }
 
 /// All that is known of some slots' backups.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct BackupListing {
     /// The store's revision that this is of.
     pub revision: Revision,

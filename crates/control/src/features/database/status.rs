@@ -8,12 +8,13 @@ use regrow_model::primary::PrimaryState;
 use regrow_model::spec::{Engine, EnvironmentValue};
 use regrow_model::{InstanceId, Name, Time, View};
 use regrow_text::{counted, size};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// One database at a glance.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct DatabaseStatus {
     /// Its name in its app.
     pub name: Name,

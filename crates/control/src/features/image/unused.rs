@@ -2,10 +2,11 @@
 
 use super::versions;
 use regrow_model::{Name, View, desired};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// An image, volume or network that Regrow has put on a node, and that no container there uses.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Resource {
     /// What it is.
     pub kind: ResourceKind,
@@ -25,7 +26,7 @@ pub struct Resource {
 }
 
 /// The kinds of [`Resource`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum ResourceKind {
     /// Pulled or pushed.

@@ -5,10 +5,11 @@ use crate::features::release_files::awaited_by_instance;
 use crate::features::{image, unasked};
 use regrow_model::observed::{EndpointState, Phase};
 use regrow_model::{Entry, Handle, InstanceId, Name, Standing, Time, View, desired, observed};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// An instance.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct InstanceStatus {
     /// Its id.
     pub id: InstanceId,

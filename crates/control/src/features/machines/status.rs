@@ -5,11 +5,12 @@ use super::{capacity, cost, pool_history};
 use regrow_model::machines::{Cost, Machine, MachineGroupState, MachinePhase, Market, PoolId};
 use regrow_model::price::Price;
 use regrow_model::{Name, Time, View};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
 /// A group of machines.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct MachineGroupStatus {
     /// Its name.
     pub name: Name,
@@ -45,7 +46,7 @@ pub struct MachineGroupStatus {
 }
 
 /// The settings that decide the image of a machine.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 pub struct LaunchSource {
     /// `ec2.region`.
     pub region: String,
@@ -56,7 +57,7 @@ pub struct LaunchSource {
 }
 
 /// One machine.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct MachineStatus {
     /// Its name, and that of its node.
     pub name: Name,

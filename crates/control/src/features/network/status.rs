@@ -4,6 +4,7 @@ use super::settings;
 use super::tunnels::unreached;
 use regrow_model::feature::Feature;
 use regrow_model::{Name, Time, View};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::net::Ipv4Addr;
 use std::time::Duration;
@@ -12,7 +13,7 @@ use std::time::Duration;
 const HANDSHAKE_MAX: Duration = Duration::from_secs(20);
 
 /// A node in the private network.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct TunnelStatus {
     /// The node.
     pub node: Name,
@@ -25,7 +26,7 @@ pub struct TunnelStatus {
 }
 
 /// How far a node is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum TunnelHealth {
     /// Its instances listen there, or are moving there.

@@ -2,11 +2,12 @@
 
 use regrow_model::pool::{ClaimPhase, PoolState};
 use regrow_model::{Name, Time, View, spec};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 
 /// An address pool.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PoolStatus {
     /// Its name.
     pub name: Name,
@@ -22,7 +23,7 @@ pub struct PoolStatus {
 }
 
 /// One address.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct AddressStatus {
     /// Which.
     pub address: IpAddr,

@@ -6,10 +6,11 @@ use crate::features::registry::in_rotation;
 use regrow_model::proxy::Issuer;
 use regrow_model::spec::{Proxy, Route};
 use regrow_model::{Domain, Name, Time, View};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// A route.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct RouteStatus {
     /// Its name.
     pub name: Name,
@@ -33,7 +34,7 @@ pub struct RouteStatus {
 }
 
 /// Whether a route serves.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum RouteState {
     /// As the spec says.
@@ -49,7 +50,7 @@ pub enum RouteState {
 }
 
 /// The certificate of a domain.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct CertificateStatus {
     /// The domain.
     pub domain: Domain,
@@ -65,7 +66,7 @@ pub struct CertificateStatus {
 }
 
 /// The proxy on a node.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct ProxyStatus {
     /// The node.
     pub node: Name,

@@ -4,10 +4,11 @@ use super::uses::users;
 use crate::apply::cluster::cluster_ref;
 use regrow_model::spec::Encrypt;
 use regrow_model::{Kind, Name, Ref, Time, View};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// All that can be shown.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct SecretsStatus {
     /// The id of the master key; `None` while nothing is encrypted.
     pub master_key: Option<String>,
@@ -22,7 +23,7 @@ pub struct SecretsStatus {
 }
 
 /// A secret without its value.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct SecretStatus {
     /// Its name.
     pub name: Name,
@@ -35,7 +36,7 @@ pub struct SecretStatus {
 }
 
 /// A node that lacks the master key, or a store that is not encrypted as the spec says.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct KeyProblem {
     /// The node, or the cluster.
     pub object: Ref,

@@ -2,17 +2,17 @@
 
 use super::{LimitedLogins, Proof};
 use crate::wire::{Methods, Session};
-use axum::body::Bytes;
-use axum::extract::{DefaultBodyLimit, Query, State};
+use axum::extract::{Query, State};
 use axum::http::HeaderMap;
 use axum::response::Result;
-use axum::routing::{get, post};
 use axum::{Extension, Json};
 use regrow_api::access::{Credentials, Peer, RequestContext};
 use regrow_api::mount::{Api, FORM_BYTES_MAX, Permission, usage};
+use regrow_api::openapi::{JsonBody, Route};
 use regrow_api::wire::Refusal;
 use regrow_control::access::{Access, Asked, Person};
 use regrow_text::Secret;
+use schemars::JsonSchema;
 use serde::Deserialize;
 use std::sync::Arc;
 
@@ -24,24 +24,31 @@ const PERMISSIONS: &[Permission] = &[
     ("/api/people", |_| Asked::Credentials(Access::Read)),
 ];
 
+const LOG_IN: &str = "Logs in with a password or a device code. `null`: the provider still waits for the user.";
+
 /// The API of logins.
 pub fn api(logins: Arc<LimitedLogins>) -> Api {
     Api::new("/api", PERMISSIONS)
-        .route("/api/login", get(methods).post(log_in).layer(DefaultBodyLimit::max(FORM_BYTES_MAX)))
-        .route("/api/login/device", post(device_code))
-        .route("/api/logout", post(log_out))
-        .route("/api/people", get(people))
+        .with(Route::get("/api/login", "The ways to log in that the cluster offers.", methods).without_credentials())
+        .with(Route::post("/api/login", LOG_IN, log_in).without_credentials().limit(FORM_BYTES_MAX))
+        .with(
+            Route::post("/api/login/device", "Begins a login at the OpenID provider (RFC 8628).", device_code)
+                .without_credentials(),
+        )
+        .post("/api/logout", "Ends the login whose token the request has.", log_out)
+        .get("/api/people", "The people who are logged in, or one account with its role.", people)
+        .tagged("access")
         .with_state(logins)
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 #[serde(untagged)]
 enum LoginRequest {
     Password { name: String, password: String },
     Device { device_code: String },
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 struct PeopleQuery {
     name: Option<String>,
 }
@@ -54,10 +61,9 @@ async fn log_in(
     backend: Backend,
     peer: Extension<Peer>,
     context: Extension<RequestContext>,
-    body: Bytes,
+    body: JsonBody<LoginRequest>,
 ) -> Result<Json<Option<Session>>> {
-    let request =
-        serde_json::from_slice(&body).map_err(|_| usage("send `name` and `password`, or `device_code`".to_owned()))?;
+    let request = body.read_secret().ok_or_else(|| usage("send `name` and `password`, or `device_code`".to_owned()))?;
     let proof = match request {
         LoginRequest::Password { name, password } => Proof::Password(name, Secret::new(password)),
         LoginRequest::Device { device_code } => Proof::Device(Secret::new(device_code)),

@@ -16,6 +16,7 @@ pub use table::{AggregateRow, AggregateTable, Figures, rounded};
 use super::line::Line;
 use super::{fields, json};
 use regrow_model::spec::Statistic;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -26,7 +27,7 @@ use summary::Summary;
 const BYTES_MAX: usize = 16 << 20;
 
 /// The figures that a search computes from all its matches.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Grouping {
     /// The field whose values get a row each. Default: one row for all lines.
@@ -40,7 +41,7 @@ pub struct Grouping {
 }
 
 /// The figures of some lines, as nodes send them to each other.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Aggregates {
     lines: u64,
     /// See [`Grouping::sort`].
@@ -51,7 +52,7 @@ pub struct Aggregates {
     undercount_max: u64,
 }
 
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 struct Series {
     total: Summary,
     /// By the start of each step that has lines.

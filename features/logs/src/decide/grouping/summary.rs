@@ -1,6 +1,7 @@
 //! The figures of some lines, in a form that adds up over chunks and nodes.
 
 use regrow_model::spec::Statistic;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -14,7 +15,7 @@ const MAGNITUDE_MAX: f64 = 1e20;
 const SUMMARY_BYTES: usize = 256;
 const BUCKET_BYTES: usize = 24;
 
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub(super) struct Summary {
     pub(super) lines: u64,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -22,7 +23,7 @@ pub(super) struct Summary {
 }
 
 /// The values of the numeric field.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 struct Numbers {
     sum: f64,
     min: f64,

@@ -4,13 +4,14 @@ use super::summary::Summary;
 use super::{Aggregates, Grouping};
 use regrow_model::spec::Statistic;
 use regrow_text::counted;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 const DEFAULT_LIMIT: usize = 100;
 
 /// The groups of all nodes.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct AggregateTable {
     /// The greatest first.
     pub rows: Vec<AggregateRow>,
@@ -21,7 +22,7 @@ pub struct AggregateTable {
 }
 
 /// The lines with one value.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct AggregateRow {
     /// `None`: the lines lack the field.
     pub value: Option<String>,
@@ -32,7 +33,7 @@ pub struct AggregateRow {
 }
 
 /// The figures of some lines.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Figures {
     /// The number of lines.
     pub count: u64,

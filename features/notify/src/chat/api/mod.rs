@@ -8,11 +8,13 @@ mod signature;
 use super::ChatApi;
 use super::decide::slack;
 use axum::body::Bytes;
-use axum::extract::{DefaultBodyLimit, State};
+use axum::extract::State;
 use axum::http::HeaderMap;
+use axum::http::Method;
 use axum::routing::post;
 use regrow_api::access::now;
 use regrow_api::mount::{Api, CrossOrigin, Permission, is_json, read};
+use regrow_api::openapi::Route;
 use regrow_api::wire::{Refusal, RefusalKind};
 use regrow_control::access::Asked;
 use serde_json::Value;
@@ -24,9 +26,11 @@ const BODY_BYTES_MAX: usize = 512 << 10;
 const PERMISSIONS: &[Permission] = &[("/api/chat/slack", |_| Asked::Signed)];
 
 pub(crate) fn api(inbox: Arc<ChatApi>) -> Api {
+    let summary = "Takes the events, commands and interactions of Slack, which signs them.";
+    let route = Route::untyped("/api/chat/slack", summary, &[Method::POST], post(receive));
     Api::new("/api/chat", PERMISSIONS)
         .cross_origin(CrossOrigin::Signed)
-        .route("/api/chat/slack", post(receive).layer(DefaultBodyLimit::max(BODY_BYTES_MAX)))
+        .with(route.without_credentials().limit(BODY_BYTES_MAX))
         .with_state(inbox)
 }
 

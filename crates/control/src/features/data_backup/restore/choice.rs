@@ -4,10 +4,11 @@ use super::super::error::BackupError;
 use super::super::slot::{DataSlot, Selection, responds};
 use regrow_model::backup::{BackupPlace, DataBackup, Integrity, ListedBackup, Repository, RepositoryAddress};
 use regrow_model::{InstanceId, Time, View};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// Which backup of each slot is meant.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum BackupChoice {
     /// The newest one that is not known to be damaged.

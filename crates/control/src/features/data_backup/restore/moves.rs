@@ -12,11 +12,12 @@ use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
 use regrow_model::spec::Backups;
 use regrow_model::{CauseId, Digest, InstanceId, Name, Recorded, Ref, Time, View};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The move that a user asks for.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct MoveRequest {
     /// The data.
@@ -30,7 +31,7 @@ pub struct MoveRequest {
 }
 
 /// The data that is to move.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum MoveSource {
     /// That of a slot, and of all slots that share some of it.
@@ -40,7 +41,7 @@ pub enum MoveSource {
 }
 
 /// The effects of a move. It is empty if all data is where it should be.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct MovePlan {
     /// By the name of their record. The instances of one app stop together.
     pub moves: BTreeMap<Name, PlannedMove>,
@@ -49,7 +50,7 @@ pub struct MovePlan {
 }
 
 /// The move of one app's or one group's data.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct PlannedMove {
     /// The app.
     pub app: Option<Name>,

@@ -11,11 +11,12 @@ use regrow_model::backup::{BackupContent, DataBackup, Integrity, RestorePart, sh
 use regrow_model::database::archive_group;
 use regrow_model::primary::PrimaryState;
 use regrow_model::{Digest, InstanceId, Kind, Name, Ref, View};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The restore that a user asks for.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct RestoreRequest {
     /// The slots.
@@ -33,7 +34,7 @@ pub struct RestoreRequest {
 }
 
 /// The effects of a restore.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct RestorePlan {
     /// The name of its record.
     pub name: Name,

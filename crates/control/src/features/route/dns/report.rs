@@ -6,12 +6,13 @@ use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
 use regrow_model::proxy::DnsName;
 use regrow_model::{CauseId, Domain, Key, Kind, Name, Recorded, Ref, View};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 /// A domain whose records are not as they should be.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct DnsProblem {
     /// The domain.
     pub domain: Domain,

@@ -1,11 +1,10 @@
-//! The routes of jobs as an OpenAPI document, made from the same table as the API.
+//! Writes the descriptions of routes as an OpenAPI document.
 //!
 //! Source: OpenAPI 3.1.0, whose schemas are JSON Schema, draft 2020-12.
 
-use super::route::{Body, JSON, Operation, Route, Shape};
+use super::route::{Body, Description, JSON, Operation, Shape};
+use crate::wire::{Refusal, RefusalKind};
 use axum::http::Method;
-use regrow_api::wire::{Refusal, RefusalKind};
-use regrow_model::{Name, RunId};
 use schemars::generate::SchemaSettings;
 use schemars::{Schema, SchemaGenerator};
 use serde_json::{Map, Value, json};
@@ -13,13 +12,12 @@ use serde_json::{Map, Value, json};
 /// The version of the API. It rises when something is removed.
 const VERSION: &str = "1";
 
-/// Refusals of every route: by the checks before the handler, and by the queue.
-const OF_ALL: [RefusalKind; 2] = [RefusalKind::Usage, RefusalKind::Unavailable];
-/// Refusals of every route that is not signed.
-const OF_THE_GUARD: [RefusalKind; 2] = [RefusalKind::Unauthenticated, RefusalKind::Denied];
+const INTRODUCTION: &str = "Every agent serves this API, by default at http://127.0.0.1:8500. Without TLS, the URL needs an \
+    address or `localhost`. A `POST` to Regrow's own routes needs `content-type: application/json`. Times are milliseconds since 1970.\n\n\
+    Only agents and Regrow's own commands call the routes with `x-internal`, so their bodies are not described. The routes below `/v1` \
+    have the requests and responses of Consul, and those below `/cache` those of Bazel's HTTP cache.";
 
-/// Writes the document.
-pub(super) fn document(routes: &[Route]) -> Value {
+pub(super) fn document(routes: &[Description]) -> Value {
     let settings = SchemaSettings::draft2020_12().with(|settings| {
         settings.definitions_path = "/components/schemas".into();
         settings.meta_schema = None;
@@ -30,10 +28,16 @@ pub(super) fn document(routes: &[Route]) -> Value {
     };
     let mut paths = Map::new();
     for route in routes {
-        let operation = writer.operation(route);
-        paths.entry(route.path).or_insert_with(|| json!({}))[route.method.as_str().to_lowercase()] = operation;
+        // OpenAPI has no parameter for the rest of a path.
+        let path = route.path.replace("{*", "{");
+        for method in &route.methods {
+            let operation = writer.operation(route, method, &path);
+            paths.entry(&path).or_insert_with(|| json!({}))[method.as_str().to_lowercase()] = operation;
+        }
     }
+    paths.sort_keys();
     let refusal = writer.answers.subschema_for::<Refusal>();
+    // Where a type is in both, that of requests counts. It requires fewer fields, so it fits the responses too.
     let mut schemas = writer.answers.take_definitions(true);
     schemas.extend(writer.requests.take_definitions(true));
     schemas.sort_keys();
@@ -42,25 +46,22 @@ pub(super) fn document(routes: &[Route]) -> Value {
         .into_iter()
         .map(|kind| (format!("{kind:?}"), json!({"description": kind.what(), "content": content})))
         .collect();
-    json!({
+    let mut document = json!({
         "openapi": "3.1.0",
-        "info": {
-            "title": "Regrow: jobs",
-            "version": VERSION,
-            "description": "Jobs, and the durable queue of their runs. Every agent serves it, by default at \
-                            http://127.0.0.1:8500; without TLS the URL needs an address or `localhost`.",
-        },
+        "info": {"title": "Regrow", "version": VERSION, "description": INTRODUCTION},
         "security": [{"token": []}, {"certificate": []}],
         "paths": paths,
         "components": {
             "securitySchemes": {
                 "token": {"type": "http", "scheme": "bearer", "description": "A token that `regrow token create` made."},
-                "certificate": {"type": "mutualTLS", "description": "A certificate that the cluster's authority signed."},
+                "certificate": {"type": "mutualTLS", "description": "A certificate that the cluster's CA signed."},
             },
             "responses": refusals,
             "schemas": schemas,
         },
-    })
+    });
+    remove_links(&mut document);
+    document
 }
 
 /// Requests and responses have separate schemas: a field may be optional in a request and always be in a response.
@@ -70,45 +71,46 @@ struct DocumentWriter {
 }
 
 impl DocumentWriter {
-    fn operation(&mut self, route: &Route) -> Value {
-        let described = &route.operation;
-        let mut operation = Map::new();
-        let words = route.path.split(['/', '{', '}', '.']).filter(|word| !matches!(*word, "" | "api"));
-        let id = words.fold(route.method.as_str().to_lowercase(), |id, word| format!("{id}_{word}"));
-        let tag = if route.path.starts_with("/ansible/") { "ansible" } else { "jobs" };
-        operation.insert("operationId".to_owned(), id.replace('-', "_").into());
-        operation.insert("tags".to_owned(), json!([tag]));
-        operation.insert("summary".to_owned(), route.summary.into());
-        if described.is_signed {
-            operation.insert("security".to_owned(), json!([]));
+    fn operation(&mut self, route: &Description, method: &Method, path: &str) -> Value {
+        let words = Vec::from_iter(path.split(['/', '{', '}', '.']).filter(|word| !matches!(*word, "" | "api")));
+        let id = format!("{}_{}", method.as_str().to_lowercase(), words.join("_")).replace('-', "_");
+        let tag = if route.is_internal { "internal" } else { route.tag.unwrap_or(words[0]) };
+        let mut operation = json!({"operationId": id, "tags": [tag], "summary": route.summary});
+        if route.is_internal {
+            operation["x-internal"] = true.into();
         }
-        let parameters = self.parameters(route);
+        if !route.needs_credentials {
+            operation["security"] = json!([]);
+        }
+        let mut parameters = parameters_in(path);
+        if let Some(typed) = &route.operation {
+            parameters.extend(self.parameters(typed));
+        }
         if !parameters.is_empty() {
-            operation.insert("parameters".to_owned(), parameters.into());
+            operation["parameters"] = parameters.into();
         }
+        let Some(typed) = &route.operation else {
+            operation["responses"] = json!({"default": {"description": "See the summary, and the introduction."}});
+            return operation;
+        };
         // A `POST` must be JSON, even without any fields.
         let nothing = Body { kinds: &[JSON], is_required: true, shape: Shape::Empty };
-        let body = described.body.as_ref().or((route.method == Method::POST).then_some(&nothing));
-        if let Some(Body { kinds, is_required, shape }) = body {
+        if let Some(Body { kinds, is_required, shape }) =
+            typed.body.as_ref().or((method == Method::POST).then_some(&nothing))
+        {
             let schema = made(&mut self.requests, *shape);
             let content: Map<String, Value> =
                 kinds.iter().map(|kind| ((*kind).to_owned(), json!({"schema": schema}))).collect();
-            operation.insert("requestBody".to_owned(), json!({"required": is_required, "content": content}));
+            operation["requestBody"] = json!({"required": is_required, "content": content});
         }
-        operation.insert("responses".to_owned(), self.responses(described).into());
-        operation.into()
+        operation["responses"] = self.responses(typed).into();
+        operation
     }
 
-    fn parameters(&mut self, route: &Route) -> Vec<Value> {
+    /// Those in the query and in the headers.
+    fn parameters(&mut self, operation: &Operation) -> Vec<Value> {
         let mut parameters = Vec::new();
-        for name in route.path.split('/').filter_map(|part| part.strip_prefix('{')?.strip_suffix('}')) {
-            let schema = match name {
-                "id" => self.requests.subschema_for::<RunId>(),
-                _ => self.requests.subschema_for::<Name>(),
-            };
-            parameters.push(json!({"name": name, "in": "path", "required": true, "schema": schema}));
-        }
-        let query = route.operation.query.map(|shape| made(&mut self.requests, shape).to_value()).unwrap_or_default();
+        let query = operation.query.map(|shape| made(&mut self.requests, shape).to_value()).unwrap_or_default();
         let is_required =
             |name: &str| query["required"].as_array().is_some_and(|all| all.iter().any(|one| one == name));
         for (name, schema) in query["properties"].as_object().into_iter().flatten() {
@@ -121,11 +123,10 @@ impl DocumentWriter {
             parameter["schema"] = schema;
             parameters.push(parameter);
         }
-        for header in &route.operation.headers {
-            let schema = json!({"type": "string"});
-            let (name, is_required, what) = (header.name, header.is_required, header.what);
+        for header in &operation.headers {
             parameters.push(json!({
-                "name": name, "in": "header", "required": is_required, "description": what, "schema": schema,
+                "name": header.name, "in": "header", "required": header.is_required, "description": header.what,
+                "schema": {"type": "string"},
             }));
         }
         parameters
@@ -140,8 +141,7 @@ impl DocumentWriter {
                 response["content"][answer.kind] = json!({"schema": made(&mut self.answers, answer.shape)});
             }
         }
-        let guard = if operation.is_signed { &[][..] } else { &OF_THE_GUARD };
-        for kind in OF_ALL.iter().chain(guard).chain(operation.refusals) {
+        for kind in RefusalKind::ALL {
             let shared = json!({"$ref": format!("#/components/responses/{kind:?}")});
             responses.insert(kind.status().as_str().to_owned(), shared);
         }
@@ -153,6 +153,11 @@ impl DocumentWriter {
     }
 }
 
+fn parameters_in(path: &str) -> Vec<Value> {
+    let names = path.split('/').filter_map(|part| part.strip_prefix('{')?.strip_suffix('}'));
+    names.map(|name| json!({"name": name, "in": "path", "required": true, "schema": {"type": "string"}})).collect()
+}
+
 fn made(generator: &mut SchemaGenerator, shape: Shape) -> Schema {
     match shape {
         Shape::Of(schema) => schema(generator),
@@ -161,7 +166,18 @@ fn made(generator: &mut SchemaGenerator, shape: Shape) -> Schema {
                 fields.iter().map(|field| ((*field).to_owned(), json!({"type": "string"}))).collect();
             schemars::json_schema!({"type": "object", "properties": properties, "additionalProperties": false})
         }
+        Shape::Binary => schemars::json_schema!({"type": "string", "format": "binary"}),
         Shape::Empty => schemars::json_schema!({"type": "object", "description": "Nothing: send `{}`."}),
+    }
+}
+
+/// The descriptions of types are comments of Rust, whose links lead nowhere here.
+fn remove_links(value: &mut Value) {
+    match value {
+        Value::String(text) if text.contains("[`") => *text = text.replace("[`", "`").replace("`]", "`"),
+        Value::Array(items) => items.iter_mut().for_each(remove_links),
+        Value::Object(fields) => fields.values_mut().for_each(remove_links),
+        _ => {}
     }
 }
 
