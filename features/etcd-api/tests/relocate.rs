@@ -13,8 +13,9 @@ use std::{
 use regrow_api::access::{Audit, Guard};
 use regrow_etcd_api::api::{EtcdApi, Identity, serve};
 use regrow_store::{
-    BoxFuture, Compare, CompareOp, CompareTarget, Engine, Error, LeaseGrantRequest, LeaseId, LeaseTimeToLiveRequest,
-    Op, Options, PutRequest, RangeRequest, Remote, Revision, Store, TxnRequest, WatchItem, WatchRequest,
+    BoxFuture, Compare, CompareOp, CompareTarget, Engine, Error, LeaseGrantRequest, LeaseGrantResponse, LeaseId,
+    LeaseTimeToLiveRequest, Op, Options, PutRequest, RangeRequest, Remote, Revision, Store, TxnRequest, WatchItem,
+    WatchRequest,
     clock::ManualClock,
     relocate::{COPY, Cut, Done, MOVED, MOVER, Mover, Origin, PLACE, Standing, StoreAddress, Switch, Ways},
     suite::{self, Harness},
@@ -60,6 +61,48 @@ impl Ways for TestWays {
     fn remember(&self, standing: &Standing) -> io::Result<()> {
         self.remembered.lock().expect("whole").push(standing.clone());
         Ok(())
+    }
+}
+
+/// An engine in which the first leases expire as soon as they are granted.
+struct SlowStore {
+    engine: Engine,
+    leases_to_lose: AtomicI64,
+}
+
+macro_rules! forward_to_engine {
+    ($($method:ident($($request:ident: $type:ident)?) -> $response:ident;)*) => {$(
+        fn $method(&self $(, $request: regrow_store::$type)?) -> BoxFuture<'_, regrow_store::Result<regrow_store::$response>> {
+            self.engine.$method($($request)?)
+        }
+    )*};
+}
+
+impl Store for SlowStore {
+    fn lease_grant(&self, request: LeaseGrantRequest) -> BoxFuture<'_, regrow_store::Result<LeaseGrantResponse>> {
+        Box::pin(async move {
+            let granted = self.engine.lease_grant(request).await?;
+            if self.leases_to_lose.fetch_sub(1, Ordering::Relaxed) > 0 {
+                self.engine.lease_revoke(granted.id).await?;
+            }
+            Ok(granted)
+        })
+    }
+
+    forward_to_engine! {
+        range(request: RangeRequest) -> RangeResponse;
+        put(request: PutRequest) -> PutResponse;
+        delete_range(request: DeleteRangeRequest) -> DeleteRangeResponse;
+        txn(request: TxnRequest) -> TxnResponse;
+        compact(request: CompactRequest) -> CompactResponse;
+        lease_revoke(id: LeaseId) -> LeaseRevokeResponse;
+        lease_keep_alive(id: LeaseId) -> LeaseKeepAliveResponse;
+        lease_time_to_live(request: LeaseTimeToLiveRequest) -> LeaseTimeToLiveResponse;
+        leases() -> LeasesResponse;
+        watch(request: WatchRequest) -> Watch;
+        status() -> Status;
+        hash(request: HashRequest) -> HashResponse;
+        snapshot() -> Snapshot;
     }
 }
 
@@ -175,6 +218,21 @@ async fn there_and_back_under_load() {
     let status = a.engine.status().await.expect("a status");
     assert_eq!(client.status().await.expect("a status").revision, status.revision, "it is hosted here again");
     assert_eq!(a.engine.range(RangeRequest::prefix("k/")).await.expect("a range").kvs.len(), 500);
+}
+
+/// On a busy machine, a lease can expire in the target before its key is written.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn leases_that_expire_in_the_target_are_granted_again() {
+    let (a, mut b) = (Host::start("a").await, Host::start("b").await);
+    let lease = a.engine.lease_grant(LeaseGrantRequest { id: LeaseId(77), ttl: 60 }).await.expect("a lease").id;
+    a.engine.put(PutRequest { lease, ..PutRequest::new("leased", "1") }).await.expect("put");
+    let slow = SlowStore { engine: b.engine.clone(), leases_to_lose: AtomicI64::new(4) };
+    let mut serving = JoinSet::new();
+    b.own = listen(&mut serving, Arc::new(slow), "b/slow").await;
+
+    moved(a.to(&b)).await;
+    let there = b.engine.lease_time_to_live(LeaseTimeToLiveRequest { id: lease, keys: true }).await.expect("the lease");
+    assert_eq!(there.keys, ["leased"]);
 }
 
 /// A mover that dies in any step leaves the store where it was and writes going on; the next one goes on with what is

@@ -103,8 +103,8 @@ impl Target {
         if changes.is_empty() {
             return Ok(());
         }
-        // The first refusal may be for a lease that is not there yet; the second is not.
-        for last in [false, true] {
+        let end = Instant::now() + AWAY_MAX;
+        loop {
             let ops: Vec<Op> = changes.iter().map(op).collect();
             let request = TxnRequest { compare: Vec::new(), success: ops, failure: Vec::new() };
             let done = self.patient(|store| {
@@ -112,11 +112,13 @@ impl Target {
                 async move { store.txn(request).await }
             });
             match done.await {
-                Err(MoveError::Target(Error::LeaseNotFound(_))) if !last => self.find_leases(&mut changes).await?,
+                // A lease is not there yet. In a slow target, it can also expire between its grant and the next attempt.
+                Err(MoveError::Target(Error::LeaseNotFound(_))) if Instant::now() < end => {
+                    self.find_leases(&mut changes).await?;
+                }
                 done => return done.map(drop),
             }
         }
-        Ok(())
     }
 
     /// Grants the leases that keys are under, and leaves out those that have ended in the source meanwhile: that their keys
