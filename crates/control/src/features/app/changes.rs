@@ -25,7 +25,29 @@ impl Deploy<'_> {
     pub fn preview_new(self, release: &Release, now: Time) -> Result<Vec<Difference>, ReleaseError> {
         let commands = release.commands.keys().filter(|_| release != self.current());
         let run = |object: &Ref| Difference::new(object.clone(), Verb::Create, vec!["runs once, first".to_owned()]);
-        Ok(commands.map(run).chain(self.preview(release, now)?).collect())
+        let Some(view) = self.view_without_rollout(now) else {
+            return Ok(commands.map(run).chain(self.preview(release, now)?).collect());
+        };
+        self.check(release)?;
+        let settled = Deploy(App { view: &view, ..*self });
+        let applied = settled.write(&self.touched(release), release, &CauseId::new(now, 0), now);
+        Ok(commands.map(run).chain(applied.differences).collect())
+    }
+
+    /// The view with the current release in place of the one that is being rolled out. `None`: there is no such release.
+    ///
+    /// A new release waits for that rollout, so its preview must not show the rollout's changes as undone.
+    fn view_without_rollout(self, now: Time) -> Option<View> {
+        let coming = self.release(self.state.rollout.as_ref()?.release)?;
+        let undone = self.write(&self.touched(coming), self.current(), &CauseId::new(now, 0), now);
+        let mut view = self.view.clone();
+        for change in undone.recorded.changes {
+            match change {
+                Change::Put(record) => view.put(record, self.view.revision),
+                Change::Delete(key) => view.delete(&key),
+            }
+        }
+        Some(view)
     }
 
     /// The same for a rollback.
