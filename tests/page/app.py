@@ -67,7 +67,7 @@ def find_failing_request():
     enter("q", "cannot\n")
     sees("shop-web-0 | cannot serve /broken", "#log")
     tab("Overview")
-    until("the chart has the errors", lambda: "2 in all" in text("figure.bad") and count("figure.bad rect"))
+    until("the chart has the errors", lambda: "2 in total" in text("figure.bad") and count("figure.bad rect"))
     assert count("figure.bad .release") == 1
 
 
@@ -166,6 +166,8 @@ def databases():
     sees(f"built {SCRIPT}", "pre.output")
     inspect("build-output")
     tab("Data")
+    sees("Export…")
+    inspect("database")
     click("Export…")
     click("Export db")
     dump = Path("shop-db.dump")
@@ -188,6 +190,49 @@ def databases():
     assert_no_errors()
 
 
+def mishaps():
+    """The app shop exits if it has the variable PERL5OPT. The tunnel reaches the agent at port 8500."""
+    visit("/ui/app/shop/settings")
+    enter("name", "GREETING\n")
+    enter("value", "pasted\n")
+    click("Set GREETING")
+    until("the value has lost its line end", lambda: site() == "one pasted")
+    assert is_settled()
+    enter("name", "PERL5OPT\n")
+    enter("value", "-Mmissing")
+    click("Set PERL5OPT")
+    sees("was rolled back", "#release-notice")
+
+    tab("Logs")
+    sees("started", "#log")
+    subprocess.run(["curl", "-sk", "--connect-to", "::127.0.0.1:", "https://shop.test/broken?[1-300]"], check=True, capture_output=True)
+    until("the log has the whole burst", lambda: text("#log").count("cannot serve") == 300)
+
+    tab("Terminal")
+    click("Open a shell")
+    type_in_terminal("""bash -c "printf '\\033[6n'; read -rsd R"; echo $((6 * 7))""")
+    sees("42", ".xterm-rows")
+    browser.refresh()
+    sees("42", ".xterm-rows")
+    browser.execute_cdp_cmd("Input.insertText", {"text": "echo é$((6 * 8))"})
+    type_in_terminal("")
+    sees("é48", ".xterm-rows")
+
+    cut = ["OUTPUT", "-p", "tcp", "--dport", "8500", "-j", "REJECT", "--reject-with", "tcp-reset"]
+    subprocess.run(["iptables", "--insert", *cut], check=True)
+    sees("reconnecting", "#terminal-state")
+    subprocess.run(["iptables", "--delete", *cut], check=True)
+    type_in_terminal("echo $((6 * 9))")
+    sees("54", ".xterm-rows")
+
+    terminal = browser.current_url
+    for _ in range(7):
+        browser.switch_to.new_window("tab")
+        browser.get(terminal)
+        sees("54", ".xterm-rows")
+    assert_no_errors()
+
+
 def every_page():
     """`sys.argv[3]` names the cluster's state. The further arguments are the pages beside those of every cluster."""
     state = sys.argv[3]
@@ -204,10 +249,13 @@ def every_page():
         type_in_terminal("ls -l --color")
         sees("total", ".xterm-rows")
         inspect("terminal")
+        browser.get("https://admin.test/")
+        sees("Log in to Regrow")
+        inspect("login")
     assert_accessible()
     assert_no_errors()
 
 
 browser.get(sys.argv[2])
 until("the page", lambda: "/ui/open" not in browser.current_url)
-{"everyday": everyday, "viewer": viewer, "databases": databases, "every-page": every_page}[sys.argv[1]]()
+{"everyday": everyday, "viewer": viewer, "databases": databases, "mishaps": mishaps, "every-page": every_page}[sys.argv[1]]()

@@ -26,6 +26,12 @@ mod long {
     }
 
     #[test]
+    fn mishaps_are_shown_or_outlasted() {
+        needs!(ONE_NODE);
+        run("page/mishaps.sh", 1, &["restic"], &[]);
+    }
+
+    #[test]
     fn builds_and_databases_through_ssh() {
         needs!(
             BROWSER,

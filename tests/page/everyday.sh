@@ -71,4 +71,4 @@ has 429 status -d token=wrong "$PAGE/ui/login?[1-25]"
 echo '--- after a restart of the agent'
 stop KILL n1
 own_node 1
-for range in 1h 24h 7d; do soon has 'Errors per [^<]*<b>2 in all' curl -s -b tunnel.cookies "$tunnel/ui/app/shop?range=$range"; done
+for range in 1h 24h 7d; do soon has 'Errors per [^<]*<b>2 in total' curl -s -b tunnel.cookies "$tunnel/ui/app/shop?range=$range"; done

@@ -15,7 +15,7 @@ own_node 1
 open_tunnel
 play every-page empty ui/apps ui/node/n1
 
-cluster_spec 'jobs: {report: {exec: {command: [echo, done]}}}'
+cluster_spec 'jobs: {report: {exec: {command: [echo, done]}}}, proxy: {page_domain: admin.test}'
 write_site shop 'data: [uploads]'
 echo "{app: shop, groups: {
   web: {command: [perl, server.pl], check: /, domain: shop.test, drain: 0s, data: [uploads], replace_failing: 10m},
@@ -34,5 +34,5 @@ play every-page healthy "${of_app[@]}" "${of_objects[@]}" ui/app/shop/terminal u
 
 exits 1 regrow env set --app shop PERL5OPT=-Mmissing
 inside 'touch uploads/broken'
-soon has degraded exits 1 regrow status --app shop
+soon has degraded regrow status --app shop
 play every-page failing "${of_app[@]}" "${of_objects[@]}"

@@ -62,6 +62,11 @@ pub async fn read_value(name: &str) -> Result<Secret, Failure> {
         .map_err(|error| Failure::failed(format!("cannot read the value: {error}")))?;
     let text =
         regrow_text::decode_exact(bytes).map_err(|why| Failure::usage(format!("the value is not text: {why}")))?;
-    let line = text.strip_suffix("\r\n").or(text.strip_suffix('\n')).filter(|line| !line.contains('\n'));
-    Ok(Secret::new(line.unwrap_or(&text)))
+    Ok(Secret::new(entered_value(&text)))
+}
+
+/// A single line without its line end, or several lines as they are.
+pub fn entered_value(text: &str) -> &str {
+    let line = text.strip_suffix("\r\n").or(text.strip_suffix('\n'));
+    line.filter(|line| !line.contains('\n')).unwrap_or(text)
 }

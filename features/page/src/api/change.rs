@@ -236,7 +236,7 @@ impl Change {
                     @if steps.len() > STEPS_MAX { li { "and " (steps.len() - STEPS_MAX) " more" } }
                 }
                 p.soft { "The same on the command line:" }
-                pre { "regrow " (self.button.command) @for word in &self.words { " " (shell::word(word)) } }
+                pre tabindex="0" { "regrow " (self.button.command) @for word in &self.words { " " (shell::word(word)) } }
                 form.buttons method="post" {
                     input type="hidden" name="csrf" value=(viewer.form_token());
                     button.primary { (title) }
@@ -312,7 +312,7 @@ async fn of_deploy(pages: &Pages, name: &Name, request: &app::Request) -> Result
         let info = &deploy.find(target.commit.as_str()).ok()?.info;
         let changes = deploy.preview_return(&target, regrow_node::clock::now());
         let changes = changes.map_or_else(|why| why.to_string(), |all| all.iter().map(ToString::to_string).collect());
-        Some(html! { "back to " b { (info.id) } ": " (info.subject) @if !changes.is_empty() { pre { (changes) } } })
+        Some(html! { "back to " b { (info.id) } ": " (info.subject) @if !changes.is_empty() { pre tabindex="0" { (changes) } } })
     });
     Ok(Vec::from_iter(steps.await?))
 }

@@ -72,6 +72,11 @@ pub(super) fn clock(at: Time) -> Markup {
     html! { time data-at=(at.0) { (at.utc()) } }
 }
 
+/// The same without seconds.
+pub(super) fn minute(at: Time) -> Markup {
+    html! { time.minute data-at=(at.0) { (at.utc()) } }
+}
+
 /// The time since then. The browser counts it, so that the HTML stays the same.
 pub(super) fn age(at: Time) -> Markup {
     html! { time.age data-at=(at.0) { (at.utc()) } }

@@ -23,7 +23,7 @@ use tokio::net::TcpListener;
 /// Examples:
 ///   regrow ui
 ///   regrow ui --app shop
-///   regrow --context staging ui --port 8600
+///   regrow --context staging ui --port 8700
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
 pub struct Ui {

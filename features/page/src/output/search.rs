@@ -14,6 +14,9 @@ use serde::Deserialize;
 use std::collections::BTreeMap;
 use tokio::sync::mpsc::Sender;
 
+/// Of one look after the first. It is what a page takes in that time.
+const NEW_LINES_MAX: usize = 500;
+
 /// A line of the proxy's access log.
 #[derive(Deserialize)]
 struct LoggedRequest {
@@ -66,6 +69,7 @@ async fn follow<F: Future<Output = Result<SearchResponse, Refusal>>>(
         for line in lines {
             let _ = sender.send(line).await;
         }
+        request.limit = Some(NEW_LINES_MAX);
         reported = response.missing;
         request.after.extend(response.positions);
         tokio::time::sleep(POLL_EVERY).await;

@@ -19,6 +19,7 @@ use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::html;
+use regrow_api::AgentError;
 use regrow_api::access::Refused;
 use regrow_api::mount::not_found;
 use regrow_api::wire::Refusal;
@@ -33,6 +34,8 @@ use std::sync::Arc;
 
 /// The field of a plan's form that has the secret.
 const SECRET_FIELD: &str = "value";
+/// The field of a plan's form that has [`Change::basis`].
+const BASIS_FIELD: &str = "basis";
 
 /// A change, read from a URL and a form.
 struct Change {
@@ -46,6 +49,8 @@ struct Change {
     secret: Option<&'static str>,
     /// The fields that replace those of the URL, so that the change is the one that the plan has shown.
     pinned: Vec<(&'static str, String)>,
+    /// The state that its plan is about, where the API takes no such argument. It is refused if that state has changed.
+    basis: String,
     order: Order,
 }
 
@@ -113,7 +118,7 @@ pub(super) async fn carry_out(
 impl Change {
     fn new(title: String, effect: impl Into<String>, command: &[&str], order: Order) -> Change {
         let command = command.iter().map(ToString::to_string).collect();
-        Change { title, effect: effect.into(), command, secret: None, pinned: Vec::new(), order }
+        Change { title, effect: effect.into(), command, secret: None, pinned: Vec::new(), basis: String::new(), order }
     }
 }
 
@@ -151,7 +156,11 @@ impl<'a> ChangeRequest<'a> {
     }
 
     async fn carry_out(self, change: Change) -> Result<Response, Refusal> {
-        let ChangeRequest { pages, viewer, app, verb, .. } = self;
+        let ChangeRequest { pages, viewer, app, verb, fields } = self;
+        if fields.get(BASIS_FIELD) != change.basis {
+            let why = "nothing was changed: the plan is outdated. Go back, and load it again";
+            return Err(AgentError::Refused(why.to_owned()).into());
+        }
         let route = &self.route();
         let _: IgnoredAny = match change.order {
             Order::Amend(change) => self.post(route, &change).await?,

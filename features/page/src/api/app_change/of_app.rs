@@ -5,6 +5,7 @@ use crate::api::terminal::{Attendance, NewCommand};
 use regrow_api::mount::{name, not_found, usage};
 use regrow_api::wire::Refusal;
 use regrow_app::wire::{NewChange, Pause};
+use regrow_client::confirm::entered_value;
 use regrow_control::features::app::{Operation, Request};
 use regrow_control::features::canary;
 use regrow_control::reconcile::Command;
@@ -23,15 +24,15 @@ pub(super) fn read(request: ChangeRequest<'_>) -> Result<Change, Refusal> {
         Verb::RollBack => roll_back(request),
         Verb::Retry => {
             let effect = "The newest release is tried again, with its release command.";
-            of_deploy(request, "Retry", effect, Request::Retry)
+            of_newest_release(request, "Retry", effect, Request::Retry)
         }
         Verb::Promote => {
             let effect = "The canaries end early, and the new release is rolled out.";
-            of_deploy(request, "Promote", effect, canaries(canary::Request::Promote))
+            of_newest_release(request, "Promote", effect, canaries(canary::Request::Promote))
         }
         Verb::Abort => {
             let effect = "The canaries are stopped, and the new release is rolled back.";
-            of_deploy(request, "Abort", effect, canaries(canary::Request::Abort))
+            of_newest_release(request, "Abort", effect, canaries(canary::Request::Abort))
         }
         Verb::Pause => {
             let effect = "Nothing new is deployed until you resume. A rollout that has begun goes on.";
@@ -107,19 +108,22 @@ fn of_deploy(request: ChangeRequest<'_>, verb: &str, effect: &str, asked: Reques
         _ => json!({}),
     };
     let order = Order::Post { body, check: Some(Command::Deploy(app.name.clone(), Box::new(asked))) };
-    Change::new(
-        format!("{verb} {}", app.shown_name()),
-        effect,
-        &["deploy", &verb.to_lowercase(), app.name.as_str()],
-        order,
-    )
+    let title = format!("{verb} {}", app.shown_name());
+    Change::new(title, effect, &["deploy", &verb.to_lowercase(), app.name.as_str()], order)
+}
+
+fn of_newest_release(request: ChangeRequest<'_>, verb: &str, effect: &str, asked: Request) -> Change {
+    let app = request.app;
+    let release = app.rollout.as_ref().or(app.commits.first().map(|newest| &newest.info.id));
+    let basis = release.map(ToString::to_string).unwrap_or_default();
+    Change { basis, ..of_deploy(request, verb, effect, asked) }
 }
 
 fn set_variable(request: ChangeRequest<'_>) -> Result<Change, Refusal> {
     let variable = request.fields.get("name").trim();
     let value = request.fields.0.get(SECRET_FIELD).ok_or_else(|| usage("the form has no value".to_owned()))?;
     // A browser sends each line end of a field as CR LF.
-    let variables = [(variable.to_owned(), Some(value.replace("\r\n", "\n")))].into();
+    let variables = [(variable.to_owned(), Some(entered_value(value).replace("\r\n", "\n")))].into();
     let order = Order::Amend(NewChange { variables, ..NewChange::default() });
     let change = Change::new(format!("Set {variable}"), MAKES_RELEASE, &["env", "set", variable], order);
     Ok(Change { secret: Some("New value"), ..change })

@@ -74,6 +74,8 @@ fn of_database(request: ChangeRequest<'_>, database: &DatabaseStatus) -> Result<
     let change = |title: &str, effect: &str, verb: &str, order| {
         Change::new(format!("{title} {name}"), effect, &["db", verb, name], order)
     };
+    // A later restore, import or upgrade adds one.
+    let generations = || database.report.former_generations.to_string();
     let run = |operation| command(database, operation).map(Order::Run);
     Ok(match request.verb {
         Verb::RemoveDatabase => {
@@ -113,11 +115,14 @@ fn of_database(request: ChangeRequest<'_>, database: &DatabaseStatus) -> Result<
         Verb::RestoreDatabase => restore(request, database)?,
         Verb::Undo => {
             let effect = "The database returns to its data from before the last restore, import or upgrade. The app will not see the commits since then.";
-            change("Undo the last switch of", effect, "undo", run(Operation::Undo)?)
+            Change { basis: generations(), ..change("Undo the last switch of", effect, "undo", run(Operation::Undo)?) }
         }
         Verb::Prune => {
             let effect = "The nodes delete the data from before the last restore, import or upgrade, so there is no way back to it. Backups stay.";
-            change("Delete the earlier data of", effect, "prune", run(Operation::Prune)?)
+            Change {
+                basis: generations(),
+                ..change("Delete the earlier data of", effect, "prune", run(Operation::Prune)?)
+            }
         }
         _ => return Err(not_found("there is no such change".to_owned())),
     })

@@ -1,6 +1,6 @@
 //! The page with the plan of a change, and the form that confirms it.
 
-use super::{Change, ChangeRequest, Order, SECRET_FIELD};
+use super::{BASIS_FIELD, Change, ChangeRequest, Order, SECRET_FIELD};
 use crate::api::layout::Content;
 use crate::api::widgets::{card, clock, sentence};
 use maud::{Markup, html};
@@ -15,7 +15,7 @@ use regrow_text::{counted, shell, size};
 /// Errors: the change would be refused.
 pub(super) async fn page(request: ChangeRequest<'_>, mut change: Change) -> Result<Content, Refusal> {
     let details = details(request, &mut change).await?;
-    let Change { title, effect, command, secret, pinned, .. } = &change;
+    let Change { title, effect, command, secret, pinned, basis, .. } = &change;
     let app = request.app.status.shown_name();
     let plan = html! { div.padded {
         p { (sentence(effect)) }
@@ -26,8 +26,9 @@ pub(super) async fn page(request: ChangeRequest<'_>, mut change: Change) -> Resu
             // Those of `regrow deploy` have the app as their argument.
             @if command[0] != "deploy" { " --app " (app) }
         }
-        form.confirm method="post" {
+        form.confirm method="post" data-download[matches!(change.order, Order::Download(..))] {
             input type="hidden" name="csrf" value=(request.viewer.form_token());
+            input type="hidden" name=(BASIS_FIELD) value=(basis);
             @for (name, value) in pinned { input type="hidden" name=(name) value=(value); }
             @if let Some(label) = secret {
                 label { (label) textarea name=(SECRET_FIELD) rows="3" autocomplete="off" autocapitalize="none" spellcheck="false" required autofocus {} }
@@ -35,7 +36,7 @@ pub(super) async fn page(request: ChangeRequest<'_>, mut change: Change) -> Resu
             div.buttons { button.primary { (title) } a.button href=(request.verb.tab().url(app)) { "Back" } }
         }
     } };
-    let page = html! { div.narrow { h1 { span.soft { (app) ": " } (title) } (card("Plan", html! { "nothing has changed yet" }, plan)) } };
+    let page = html! { div.narrow { h1 { @if !title.contains(app.as_str()) { span.soft { (app) ": " } } (title) } (card("Plan", html! { "nothing has changed yet" }, plan)) } };
     Ok(Content::new(title, vec![page]))
 }
 

@@ -15,10 +15,13 @@ const skew = Date.now() - Number(document.body.dataset.now);
 const pending = new Map();
 const shown = new Map();
 let source;
+// The lines of a new connection, while somebody reads further up in those of the old one.
+let heldLines = null;
 let heard = Date.now();
 let tried = 0;
 
 const timeOfDay = new Intl.DateTimeFormat([], { timeStyle: "medium", hourCycle: "h23" });
+const minuteOfDay = new Intl.DateTimeFormat([], { timeStyle: "short", hourCycle: "h23" });
 const dateAndTime = new Intl.DateTimeFormat([], { month: "short", day: "numeric", hour: "2-digit", minute: "2-digit", hourCycle: "h23" });
 
 function age(ms) {
@@ -27,14 +30,15 @@ function age(ms) {
   return `${Math.floor(seconds / length)} ${unit}`;
 }
 
-function clock(at) {
-  return (at.toDateString() === new Date().toDateString() ? timeOfDay : dateAndTime).format(at);
+function clock(at, formatOfToday = timeOfDay) {
+  return (at.toDateString() === new Date().toDateString() ? formatOfToday : dateAndTime).format(at);
 }
 
 function showTimes(root) {
   for (const time of root.querySelectorAll("time[data-at]")) {
     const at = new Date(Number(time.dataset.at));
-    const text = time.classList.contains("age") ? age(Date.now() - skew - at) : clock(at);
+    const formatOfToday = time.classList.contains("minute") ? minuteOfDay : timeOfDay;
+    const text = time.classList.contains("age") ? age(Date.now() - skew - at) : clock(at, formatOfToday);
     time.title ||= at.toISOString();
     if (time.textContent !== text) time.textContent = text;
   }
@@ -71,8 +75,25 @@ function showPending() {
   }
 }
 
+function isAtEndOfLog() {
+  return log.scrollHeight - log.scrollTop - log.clientHeight < 40;
+}
+
+// Each connection sends the latest lines again.
+function restartLog(lines) {
+  heldLines = lines;
+  if (!isAtEndOfLog()) return;
+  heldLines = null;
+  log.replaceChildren();
+  addLines(lines);
+}
+
 function addLines(lines) {
-  const follows = log.scrollHeight - log.scrollTop - log.clientHeight < 40;
+  if (heldLines) {
+    heldLines = [...heldLines, ...lines].slice(-LOG_LINES_MAX);
+    return;
+  }
+  const follows = isAtEndOfLog();
   log.append(...lines.map((line) => `${line}\n`));
   while (log.childNodes.length > LOG_LINES_MAX) log.firstChild.remove();
   if (follows) log.scrollTop = log.scrollHeight;
@@ -89,7 +110,7 @@ function connect() {
   if (document.hidden) return;
   tried = Date.now();
   source = new EventSource(location.href);
-  source.onopen = () => log?.replaceChildren();
+  source.onopen = () => log && restartLog([]);
   source.onmessage = ({ data }) => {
     const update = JSON.parse(data);
     heard = Date.now();
@@ -117,6 +138,8 @@ function watchConnection() {
   connect();
 }
 
+log?.addEventListener("scroll", () => heldLines && restartLog(heldLines));
+
 addEventListener("keydown", (event) => {
   const search = document.getElementById("search");
   if (search && event.key === "/" && !event.target.matches(FIELDS) && !event.ctrlKey && !event.metaKey) {
@@ -125,9 +148,9 @@ addEventListener("keydown", (event) => {
   }
 });
 
-// A double click must not run a job twice.
+// A double click must not run a job twice. A download leaves the page open.
 addEventListener("submit", ({ target, submitter }) => {
-  if (target.method === "post" && submitter) submitter.disabled = true;
+  if (target.method === "post" && submitter && !("download" in target.dataset)) submitter.disabled = true;
 });
 addEventListener("pageshow", ({ persisted }) => persisted && location.reload());
 

@@ -18,7 +18,7 @@ use super::views::app::{self, Tab};
 use super::widgets::card;
 use axum::body::{Body, Bytes};
 use axum::extract::{Path, State};
-use axum::http::{HeaderMap, HeaderValue, Method, header};
+use axum::http::{HeaderValue, Method, header};
 use axum::response::{IntoResponse, Response};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -29,13 +29,13 @@ use regrow_control::features::group::one_off::Request;
 use regrow_model::Name;
 use regrow_model::terminal::TerminalSize;
 use regrow_shell::frame::{self, Frame, Frames, Message, SHELLS, Start};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
-use session::Output;
+use session::{Output, Session};
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::mpsc;
 
 /// An event is sent at least so often, so that no proxy closes the stream.
 const PING: Duration = Duration::from_secs(5);
@@ -63,6 +63,28 @@ enum Input {
     Size(TerminalSize),
 }
 
+/// One event of the output.
+#[derive(Serialize)]
+struct Update {
+    /// In Base64, the output that a page has got before. Its queries to the terminal are answered already.
+    repeated: String,
+    /// In Base64, the output after that.
+    output: String,
+    total_bytes: u64,
+    end: Option<String>,
+}
+
+impl Update {
+    fn after(seen: u64, output: &Output, session: &Session) -> Update {
+        let total_bytes = output.total_bytes();
+        let bytes = output.after(seen);
+        let new_bytes = session.deliver(total_bytes) as usize;
+        let (repeated, new) = bytes.split_at(bytes.len().saturating_sub(new_bytes));
+        let [repeated, new] = [repeated, new].map(|part| BASE64_STANDARD.encode(part));
+        Update { repeated, output: new, total_bytes, end: output.end.clone() }
+    }
+}
+
 pub(super) async fn page(pages: State<Arc<Pages>>, Path(id): Path<String>, viewer: Viewer) -> Response {
     let content = async {
         let session = pages.terminals.find(&viewer, &id)?;
@@ -73,7 +95,10 @@ pub(super) async fn page(pages: State<Arc<Pages>>, Path(id): Path<String>, viewe
             div #terminal {}
             script type="module" src={ "/ui/assets/terminal.js?" (*ASSETS) } {}
         };
-        let state = html! { span #terminal-state role="status" { "connecting" } };
+        let state = html! {
+            label.switch { input #screen-reader type="checkbox"; "Screen reader" }
+            span #terminal-state role="status" { "connecting" }
+        };
         let heading = app::heading(&viewer, &snapshot.status, app, Tab::Terminal);
         Ok(Content::new(&session.title, vec![heading, card(&session.title, state, terminal)]))
     };
@@ -84,25 +109,22 @@ pub(super) async fn page(pages: State<Arc<Pages>>, Path(id): Path<String>, viewe
     response
 }
 
-/// Each event has the output after the one before. Its id is the number of bytes so far, which a browser sends when it reconnects.
+/// Each event has the output after the one before. `seen` in the query is the number of bytes that the page already has.
 pub(super) async fn output(
     pages: State<Arc<Pages>>,
     Path(id): Path<String>,
     viewer: Viewer,
-    headers: HeaderMap,
 ) -> Result<Response, Refusal> {
-    let mut output = pages.terminals.find(&viewer, &id)?.output.subscribe();
+    let session = pages.terminals.find(&viewer, &id)?;
+    let mut output = session.output.subscribe();
     output.mark_changed();
-    let seen = headers.get("last-event-id").and_then(|id| id.to_str().ok()?.parse().ok()).unwrap_or(0);
-    let events = stream::unfold(Some((output, seen)), async |state| {
-        let (mut output, seen): (watch::Receiver<Output>, u64) = state?;
+    let seen: u64 = viewer.query.get("seen").parse().unwrap_or(0);
+    let events = stream::unfold(Some((session, output, seen)), async |state| {
+        let (session, mut output, seen) = state?;
         let _ = tokio::time::timeout(PING, output.changed()).await;
-        let current = output.borrow_and_update();
-        let total = current.total_bytes();
-        let data = json!({"output": BASE64_STANDARD.encode(current.after(seen)), "end": current.end});
-        let has_ended = current.end.is_some();
-        drop(current);
-        Some((format!("id: {total}\ndata: {data}\n\n"), (!has_ended).then_some((output, total))))
+        let update = Update::after(seen, &output.borrow_and_update(), &session);
+        let next = update.end.is_none().then_some((session, output, update.total_bytes));
+        Some((format!("data: {}\n\n", json!(update)), next))
     });
     Ok((super::live::STREAM_HEADERS, Body::from_stream(events.map(Ok::<_, Infallible>))).into_response())
 }

@@ -15,15 +15,15 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::{Semaphore, mpsc, watch};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, sleep_until};
 
 /// Of one caller, with those that have ended and are still shown.
 const SESSIONS_MAX: usize = 32;
 const KEPT_BYTES: usize = 256 << 10;
 /// A command that prints without end is held to this rate, so that it does not use up the agent or the browser.
 const BYTES_PER_SECOND_MAX: f64 = 1e6;
-/// An interactive command outlasts its page by so long, which covers a reload and a short loss of the network.
-const UNWATCHED_MAX: Duration = Duration::from_secs(60);
+/// An interactive command outlasts its page by so long. A hidden tab may get only one look in a minute from its browser.
+const UNWATCHED_MAX: Duration = Duration::from_secs(180);
 /// The output of a command that has ended stays for so long.
 const KEPT_AFTER_END: Duration = Duration::from_secs(600);
 /// Until the page sends its own.
@@ -37,11 +37,18 @@ pub(super) struct Session {
     pub(super) app: Name,
     pub(super) title: String,
     pub(super) output: watch::Sender<Output>,
+    delivered: Mutex<Delivered>,
     owner: Arc<Caller>,
     /// It does not keep the command alive.
     input: mpsc::WeakSender<Frame>,
     /// The bytes of input that the command's node still takes.
     window: Semaphore,
+}
+
+/// The last delivery to any page.
+struct Delivered {
+    at: Instant,
+    total_bytes: u64,
 }
 
 #[derive(Default)]
@@ -71,6 +78,7 @@ impl Sessions {
             app: app.clone(),
             title,
             output: watch::Sender::default(),
+            delivered: Mutex::new(Delivered { at: Instant::now(), total_bytes: 0 }),
             owner,
             input: sender.downgrade(),
             window: Semaphore::new(WINDOW_BYTES),
@@ -108,7 +116,7 @@ impl Sessions {
         }
         if count(&all) >= SESSIONS_MAX {
             return Err(AgentError::Refused(format!(
-                "you have {SESSIONS_MAX} terminals already: close some, and wait a minute"
+                "you have {SESSIONS_MAX} terminals already: close some, and wait three minutes"
             )));
         }
         Ok(())
@@ -131,6 +139,14 @@ impl Session {
 
     pub(super) async fn resize(&self, size: TerminalSize) -> Result<(), Refusal> {
         self.send(Frame::Message(Message::Control(Control::Resize(size)))).await
+    }
+
+    /// Notes that a page gets the output up to this byte. Returns how much of it no page has got before.
+    pub(super) fn deliver(&self, total_bytes: u64) -> u64 {
+        let mut delivered = self.delivered();
+        let new_bytes = total_bytes.saturating_sub(delivered.total_bytes);
+        *delivered = Delivered { at: Instant::now(), total_bytes: delivered.total_bytes + new_bytes };
+        new_bytes
     }
 
     async fn send(&self, frame: Frame) -> Result<(), Refusal> {
@@ -161,14 +177,14 @@ impl Session {
 
     /// Ends when no page has shown the output for a while.
     async fn abandoned(&self) {
-        let is_watched = async || {
-            while self.output.receiver_count() == 0 {
-                sleep(Duration::from_secs(1)).await;
-            }
-        };
-        while timeout(UNWATCHED_MAX, is_watched()).await.is_ok() {
-            self.output.closed().await;
+        let deadline = || self.delivered().at + UNWATCHED_MAX;
+        while Instant::now() < deadline() {
+            sleep_until(deadline()).await;
         }
+    }
+
+    fn delivered(&self) -> MutexGuard<'_, Delivered> {
+        self.delivered.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

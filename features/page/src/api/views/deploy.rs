@@ -84,7 +84,7 @@ fn releases(DeployDetails { status, commits, .. }: &DeployDetails) -> Markup {
                     @if rest.is_empty() {
                         div.soft { (sentence(first)) }
                     } @else {
-                        details id={ "release-" (info.id) } { summary { (sentence(first)) } pre { (rest) } }
+                        details id={ "release-" (info.id) } { summary { (sentence(first)) } pre tabindex="0" { (rest) } }
                     }
                 }
             }

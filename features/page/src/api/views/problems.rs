@@ -138,7 +138,8 @@ fn problems(Snapshot { status, usage, .. }: &Snapshot) -> Vec<Problem> {
     }
     for deploy in &status.deploys {
         let (tone, what) = match deploy.state {
-            Progress::Failed => (Tone::Bad, "cannot run its newest commit"),
+            Progress::Failed if deploy.source.is_git() => (Tone::Bad, "cannot run its newest commit"),
+            Progress::Failed => (Tone::Bad, "cannot run its newest release"),
             Progress::Unreachable => (Tone::Warning, "cannot fetch its branch"),
             Progress::Paused => (Tone::Warning, "is paused"),
             Progress::Drifted => (Tone::Warning, "was changed by hand"),

@@ -88,7 +88,7 @@ pub(super) fn line(kind: EventKind, object: &Ref, message: &str, detail: Option<
         // These messages say only where or why.
         @match kind { MemberJoined => "joined ", MemberFailed => "failed: ", _ => {} }
         (sentence(message))
-        @if let Some(detail) = detail { pre { (detail) } }
+        @if let Some(detail) = detail { pre tabindex="0" { (detail) } }
     }
 }
 

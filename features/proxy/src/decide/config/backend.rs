@@ -73,7 +73,7 @@ fn tcp(out: &mut Files, config: &Config, backend: &str, ServedRoute { spec, list
     put!(out, "  mode tcp");
     put!(out, "  no option idle-close-on-response");
     frontend::listen(out, config, listen, "");
-    frontend::log(out, r#""ms":%Tt"#, "src");
+    frontend::log(out, config, r#""ms":%Tt"#, "src");
     if let Some(networks) = &spec.allow {
         let allowed = out.list("allowed", networks);
         put!(out, "  tcp-request session reject unless {{ src -f {allowed} }}");

@@ -25,7 +25,7 @@ pub(super) fn http(out: &mut Files, config: &Config) {
         let path = r"capture.req.uri,field(1,?),regsub(^https?://.*?/,/),json(utf8s),regsub(\x5c/,/,g)";
         let request =
             format!(r#""status":%ST,"method":"%HM","host":"%[var(txn.host),json(utf8s)]","path":"%[{path}]","ms":%Ta"#);
-        log(out, &request, config.client());
+        log(out, config, &request, config.client());
         put!(out, "  http-request set-var(txn.host) req.hdr(host),field(1,:/),rtrim(.),lower");
         forwarded(out, config, scheme);
         challenge(out);
@@ -69,13 +69,16 @@ pub(super) fn listen(out: &mut Files, config: &Config, addresses: &[SocketAddr],
 }
 
 /// One JSON object for each request or connection, with more `fields`.
-pub(super) fn log(out: &mut Files, fields: &str, client: &str) {
+pub(super) fn log(out: &mut Files, config: &Config, fields: &str, client: &str) {
     let (route, rest) = (
-        "%[be_name,field(2,:)]",
+        "be_name,field(2,:)",
         r#""bytes":%B,"server":"%[srv_name,concat(/,txn.server),word(-1,/),field(1,:),json]","end":"%ts""#,
     );
+    // Another app can get a route's name later, and must not read the earlier requests.
+    let owners = config.routes.iter().filter_map(|(name, route)| Some(format!("{name} {}", route.app.as_ref()?)));
+    let app = format!("{route},map({},-)", out.list("apps", owners));
     put!(out, "  log global");
-    put!(out, r#"  log-format '{{"route":"{route}",{fields},"client":"%[{client}]",{rest}}}'"#);
+    put!(out, r#"  log-format '{{"route":"%[{route}]","app":"%[{app}]",{fields},"client":"%[{client}]",{rest}}}'"#);
 }
 
 /// Replaces the headers about the client, so that an app can believe them.

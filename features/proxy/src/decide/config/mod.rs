@@ -105,6 +105,9 @@ pub(crate) struct Config {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct ServedRoute {
     pub(crate) spec: Route,
+    /// The app that it belongs to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) app: Option<Name>,
     /// SHA-256 of the credentials that its password stands for, in hexadecimal.
     pub(crate) login: Option<String>,
     /// The listeners of a TCP route.

@@ -6,9 +6,10 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use regrow_agent::Agent;
 use regrow_client::keys;
 use regrow_control::features::route;
+use regrow_model::app::owner;
 use regrow_model::proxy::ProxyState;
 use regrow_model::spec::{Password, Route};
-use regrow_model::{Key, Name, View};
+use regrow_model::{Key, Kind, Name, Ref, View};
 use ring::digest::{SHA256, digest};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -32,7 +33,8 @@ impl RouteChecks {
             (settings.address, Config { settings, ..Config::default() }, BTreeMap::new());
         let listeners = |port| ports::listeners(address, port, own_ports);
         for (name, route) in &view.routes {
-            match prepare(agent, &route.spec, listeners).await {
+            let app = owner(view, &Ref::new(Kind::Route, name)).cloned();
+            match prepare(agent, &route.spec, app, listeners).await {
                 Ok(route) => _ = config.routes.insert(name.clone(), route),
                 Err(why) => _ = refused.insert(name.clone(), why),
             }
@@ -109,6 +111,7 @@ impl RouteChecks {
 async fn prepare(
     agent: &Agent,
     route: &Route,
+    app: Option<Name>,
     listeners: impl Fn(u16) -> Result<Vec<SocketAddr>, String>,
 ) -> Result<ServedRoute, String> {
     let mut login = None;
@@ -118,7 +121,7 @@ async fn prepare(
     }
     let listen = route.port.map(listeners).transpose()?.unwrap_or_default();
     let agent = route.page.then(|| https_listener(agent)).transpose()?;
-    Ok(ServedRoute { spec: route.clone(), login, listen, agent })
+    Ok(ServedRoute { spec: route.clone(), app, login, listen, agent })
 }
 
 /// An agent without keys asks for no login, so its page must not become public.

@@ -71,7 +71,11 @@ fn newer_versions(database: &DatabaseStatus) -> impl Iterator<Item = u32> {
 
 fn backups(from @ AppSources { buttons, .. }: AppSources<'_>, listing: &BackupListing) -> Markup {
     if listing.instances.is_empty() && listing.backups.is_empty() {
-        return card("Backups", html! {}, note("No instance of this app has folders or volumes with data."));
+        return card(
+            "Backups of folders and volumes",
+            html! {},
+            note("No instance of this app has folders or volumes with data."),
+        );
     }
     let mut newest_first = Vec::from_iter(&listing.backups);
     newest_first.sort_by_key(|listed| std::cmp::Reverse(listed.backup.at));
@@ -83,11 +87,15 @@ fn backups(from @ AppSources { buttons, .. }: AppSources<'_>, listing: &BackupLi
             @for problem in slot.state.problems.values() { div.row { p.notice.bad { "✕ " (slot.instance) " " (sentence(problem)) } } }
             @for line in &slot.state.notes { div.row.soft { span { (slot.instance) ": " (sentence(line)) } } }
         }
-        @if newest_first.is_empty() { (note("There is no backup yet.")) }
+        @if newest_first.is_empty() { (note("No folder or volume has a backup yet.")) }
         @else { (rows_under(&["Backup", "Instance", "Time", "Size", "Place", "State", ""], rows)) }
         @if newest_first.len() > BACKUPS_MAX { (note("`regrow backup ls` also lists the older ones.")) }
     };
-    card("Backups", html! { (buttons.link(Verb::BackUp, &[])) (buttons.link(Verb::Verify, &[])) }, body)
+    card(
+        "Backups of folders and volumes",
+        html! { (buttons.link(Verb::BackUp, &[])) (buttons.link(Verb::Verify, &[])) },
+        body,
+    )
 }
 
 fn restore_row(restore: &Restore) -> Markup {

@@ -41,7 +41,11 @@ pub(super) fn view(AppSources { viewer, app, .. }: AppSources<'_>) -> Result<Con
         let routes = Vec::from_iter(app.names(Kind::Route).map(|route| route.as_str().replace('.', "[.]")));
         request.name = Some(name(LOG_NAME)?);
         // No query can widen this, and a client cannot forge the start of a line.
-        request.grep = Some(format!(r#"^\{{"route":"({})""#, routes.join("|")));
+        let mut start = format!(r#"^\{{"route":"({})""#, routes.join("|"));
+        if !viewer.context.caller().apps().is_empty() {
+            start += &format!(r#","app":"{}""#, app.status.name);
+        }
+        request.grep = Some(start);
         ((!routes.is_empty()).then_some(LogSource::Requests(request)), "The app has no domain, so it gets no requests.")
     } else {
         request.owners = app.log_owners.iter().cloned().collect();

@@ -13,12 +13,12 @@ use super::Sources;
 use crate::api::app_change::{Buttons, Verb};
 use crate::api::layout::Content;
 use crate::api::viewer::Viewer;
-use crate::api::widgets::clock;
+use crate::api::widgets::{Tone, clock, sentence};
 use crate::api::{Pages, Snapshot};
 use maud::{Markup, html};
 use regrow_api::mount::not_found;
 use regrow_api::wire::Refusal;
-use regrow_control::features::app::DeployDetails;
+use regrow_control::features::app::{DeployDetails, Progress};
 use regrow_control::status::Status;
 use regrow_model::Name;
 
@@ -119,8 +119,21 @@ pub(in crate::api) fn heading(viewer: &Viewer, status: &Status, app: &DeployDeta
                 a href=(tab.url(name)) aria-current=[(tab == current).then_some("page")] { (tab.words().1) }
             }
         }
+        // The overview has a card for it.
+        @if current != Tab::Overview { (release_notice(app)) }
         @if let Some(outage) = &status.store_outage {
             p.notice.bad { "✕ The store does not respond. This is the state of " (clock(outage.since)) ", and nothing can be changed." }
         }
     }
+}
+
+/// Says what has become of a change, on the tab to which its form has returned.
+fn release_notice(app: &DeployDetails) -> Markup {
+    let tone = match app.status.state {
+        Progress::Deploying => Tone::Changing,
+        Progress::Failed => Tone::Bad,
+        Progress::Current | Progress::Drifted | Progress::Paused | Progress::Unreachable => return html! {},
+    };
+    let Some(note) = app.status.notes.first() else { return html! {} };
+    html! { p #release-notice class={ "notice " (tone.class()) } { (tone.sign()) " " (sentence(note)) } }
 }

@@ -4,10 +4,9 @@
 
 use super::{AppSources, Tab, summary};
 use crate::api::axis::{Axis, percent, short};
-use crate::api::widgets::{card, clock, note, sentence, url};
+use crate::api::widgets::{card, minute, note, sentence, url};
 use maud::{Markup, html};
 use regrow_model::app::{Commit, Verdict};
-use regrow_model::duration::Span;
 use regrow_model::{Kind, Time};
 use regrow_proxy::{Counts, History, HistoryRequest, Window};
 
@@ -16,21 +15,23 @@ struct Range {
     /// In the URL.
     key: &'static str,
     label: &'static str,
+    step_name: &'static str,
     step_minutes: u16,
     steps: u16,
 }
 
 /// The first is the default.
 const RANGES: [Range; 3] = [
-    Range { key: "1h", label: "Hour", step_minutes: 1, steps: 60 },
-    Range { key: "24h", label: "Day", step_minutes: 15, steps: 96 },
-    Range { key: "7d", label: "Week", step_minutes: 120, steps: 84 },
+    Range { key: "1h", label: "Hour", step_name: "minute", step_minutes: 1, steps: 60 },
+    Range { key: "24h", label: "Day", step_name: "15 minutes", step_minutes: 15, steps: 96 },
+    Range { key: "7d", label: "Week", step_name: "2 hours", step_minutes: 120, steps: 84 },
 ];
 
 /// The part of a step's width that its bar takes.
 const BAR_SHARE: f64 = 0.8;
 
 struct Charts<'a> {
+    step_name: &'static str,
     window: Window,
     history: History,
     releases: Vec<&'a Commit>,
@@ -49,7 +50,7 @@ pub(super) async fn section(AppSources { pages, viewer, app, status, .. }: AppSo
     };
     let was_rolled_out = |commit: &&Commit| matches!(commit.verdict, Verdict::Deployed | Verdict::RolledBack);
     let releases = app.commits.iter().filter(was_rolled_out).filter(|commit| commit.at >= window.start_of(0));
-    let charts = Charts { window, history, releases: releases.collect() };
+    let charts = Charts { step_name: range.step_name, window, history, releases: releases.collect() };
     let choice = html! { nav aria-label="Time of the charts" {
         @for other in &RANGES {
             @let address = url(&Tab::Overview.url(app.status.shown_name()), [("range", other.key)]);
@@ -63,15 +64,15 @@ impl Charts<'_> {
     fn render(&self) -> Markup {
         let mut all = Counts::default();
         self.history.steps.iter().for_each(|counts| all += *counts);
-        let step = Span::secs(60 * u64::from(self.window.step_minutes));
+        let step = self.step_name;
         let mean_ms = |counts: &Counts| counts.response_ms as f64 / counts.requests.max(1) as f64;
         html! {
             @for (node, why) in &self.history.missing {
                 p.notice.warning { "The traffic of node " (node) " is missing: " (sentence(why)) }
             }
             div.traffic {
-                (self.chart("changing", &format!("Requests per {step}"), format!("{} in all", all.requests), |counts| counts.requests as f64))
-                (self.chart("bad", &format!("Errors per {step}"), format!("{} in all", all.errors), |counts| counts.errors as f64))
+                (self.chart("changing", &format!("Requests per {step}"), format!("{} in total", all.requests), |counts| counts.requests as f64))
+                (self.chart("bad", &format!("Errors per {step}"), format!("{} in total", all.errors), |counts| counts.errors as f64))
                 (self.chart("good", "Mean latency in ms", all.latency(), mean_ms))
             }
             p.legend { span { "┊ marks a release." } span { "An error is a status of 500 or above, or no response." } }
@@ -104,7 +105,7 @@ impl Charts<'_> {
                         line.release x1=(x) x2=(x) y2="100%" { title { "release " (release.info.id) ": " (release.info.subject) } }
                     }
                 }
-                p.soft { @for step in [0, steps / 2, steps] { (clock(self.window.start_of(step))) } }
+                p.soft { @for step in [0, steps / 2, steps] { (minute(self.window.start_of(step))) } }
             }
         } }
     }
