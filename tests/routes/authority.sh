@@ -51,6 +51,9 @@ is 0 orders
 echo '10.77.0.1 shop.example.com' >>hosts
 soon retried is 200 code https://shop.example.com
 has 'also leads to 10.77.0.2' exits '0|1' regrow doctor
+iptables -I INPUT -p tcp --dport 443 -j DROP
+has 'leads to 10.77.0.1, where port 80 answers, but port 443 does not' exits 1 regrow doctor
+iptables -D INPUT -p tcp --dport 443 -j DROP
 
 echo "--- 429"
 echo 8 >limited

@@ -44,7 +44,7 @@ scenarios! {
     a_fault_is_named_and_the_rest_serves: "faults.sh" on 1 needs PROXY, "busybox";
     the_example_and_https_need_no_root: "example.sh" on 1 needs PROXY, "setpriv";
     a_cluster_orders_each_certificate_once: "cluster.sh" on 5 needs ACME, "etcd", "wrk";
-    troubles_with_the_authority: "authority.sh" on 3 needs ACME, "busybox";
+    troubles_with_the_authority: "authority.sh" on 3 needs ACME, "busybox", "iptables";
     changes_lose_no_request: "changes.sh" on 3 needs ACME, "wrk";
     a_failure_closes_open_connections: "failover.sh" on 3 needs PROXY, "iptables";
     unusual_requests_have_the_same_result: "compare.sh" on 1 needs PROXY, PYTHON, "caddy";

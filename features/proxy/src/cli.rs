@@ -110,7 +110,7 @@ pub fn traffic_table(traffic: &Traffic) -> String {
 
 fn list(routes: &[RouteStatus]) -> Result<(), Failure> {
     if routes.is_empty() {
-        say("There are no routes. Give a group one with `domain: shop.example.com`.");
+        say("There are no routes. Add one with `regrow domain add`, or give a group `domain: shop.example.com`.");
         return Ok(());
     }
     let mut rows = vec![["ROUTE", "URL", "TO", "STATE", "CERTIFICATE"].map(str::to_owned).to_vec()];

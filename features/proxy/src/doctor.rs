@@ -50,7 +50,16 @@ async fn check(view: &View, issuers: &Issuers<'_>, domain: &Domain) -> Finding {
         if !is_challenged {
             return domain_check.resolve(domain).await.map(|_| Finding::ok(format!("{domain} is in DNS")));
         }
-        Ok(match domain_check.check(domain, thumbprint(view)).await?.first() {
+        let (silent, closed) =
+            tokio::join!(domain_check.check(domain, thumbprint(view)), domain_check.closed_to_https(domain));
+        let silent = silent?;
+        if let Some(ip) = closed.iter().find(|ip| !silent.contains(ip)) {
+            let problem = format!("{domain} leads to {ip}, where port 80 answers, but port 443 does not");
+            return Ok(
+                Finding::problem(problem).with_fix("open that port in the node's firewall, and in its provider's")
+            );
+        }
+        Ok(match silent.first() {
             Some(ip) => Finding::note(format!("{domain} also leads to {ip}, where port 80 does not answer"))
                 .with_fix("open that port, or remove that record from DNS"),
             None => Finding::ok(format!("{domain} leads to this cluster")),

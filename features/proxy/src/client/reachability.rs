@@ -14,6 +14,7 @@ use regrow_node::http::{ReadMode, Request, send};
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
+use tokio::net::TcpStream;
 
 const TOKEN: &str = "regrow-check";
 const ANSWER_MAX: Duration = Duration::from_secs(5);
@@ -27,6 +28,7 @@ const NAMED_MAX: usize = 3;
 pub(crate) struct DomainCheck {
     /// Authorities ask at port 80, which a router may forward to this one.
     port: u16,
+    https_port: u16,
     addresses: Vec<String>,
     provider: Option<PublicDns>,
 }
@@ -47,7 +49,12 @@ impl DomainCheck {
         let nodes = route::proxy_nodes(view).map(|node| view.nodes[node].address.clone());
         let nodes = nodes.filter(|address| !address.parse().is_ok_and(|ip: IpAddr| ip.is_loopback()));
         let proxy = route::settings(view);
-        DomainCheck { port: proxy.http, addresses: nodes.take(NAMED_MAX).collect(), provider: proxy.dns.clone() }
+        DomainCheck {
+            port: proxy.http,
+            https_port: proxy.https,
+            addresses: nodes.take(NAMED_MAX).collect(),
+            provider: proxy.dns.clone(),
+        }
     }
 
     /// The addresses of a domain. The error names the missing record.
@@ -98,6 +105,19 @@ impl DomainCheck {
             }
         }
         Ok(silent)
+    }
+
+    /// The addresses of a domain that take no connection for HTTPS.
+    pub(crate) async fn closed_to_https(&self, domain: &Domain) -> Vec<IpAddr> {
+        let addresses = self.resolve(domain).await.unwrap_or_default();
+        let closed = addresses.into_iter().take(ADDRESSES_MAX).map(async |ip| {
+            let connections = BTreeSet::from([443, self.https_port]).into_iter().map(async |port| {
+                tokio::time::timeout(ANSWER_MAX, TcpStream::connect((ip, port))).await.is_ok_and(|made| made.is_ok())
+            });
+            let is_open = join_all(connections).await.contains(&true);
+            (!is_open).then_some(ip)
+        });
+        join_all(closed).await.into_iter().flatten().collect()
     }
 
     async fn ask(&self, domain: &Domain, ip: IpAddr, thumbprint: &str) -> Answer {

@@ -6,7 +6,7 @@ use http::header::RETRY_AFTER;
 use http_body_util::BodyExt;
 use instant_acme::{BodyWrapper, BytesResponse, Error, HttpClient, Problem};
 use regrow_api::BoxFuture;
-use regrow_http::tls::Tls;
+use regrow_http::tls::{Tls, Trust};
 use regrow_http::{Request, Target, retry_after};
 use std::time::Duration;
 
@@ -24,6 +24,15 @@ impl HttpClient for Transport {
 
 /// The library drops the headers of an error, so `Retry-After` is read here.
 async fn send(request: http::Request<BodyWrapper<Bytes>>, tls: Tls) -> Result<BytesResponse, Failure> {
+    if let Trust::File(ca) = &tls.trust
+        && !ca.exists()
+    {
+        let hint = "copy it to every control node, and name it there by its absolute path";
+        return Err(Failure::Unavailable(format!(
+            "the node lacks {}, the file of `proxy.acme.ca`: {hint}",
+            ca.display()
+        )));
+    }
     let (head, body) = request.into_parts();
     let Ok(body) = body.collect().await.map(|body| body.to_bytes());
     let target = Target::url(&head.uri.to_string()).map_err(Failure::Unavailable)?;
