@@ -135,7 +135,7 @@ impl Folder {
         }
         let mut all_values = EnvFile::of(variables.clone().unwrap_or_default(), app)?.secrets;
         all_values.extend(secrets.clone());
-        state_report::show(&folder, &slug, &spec, &all_values, edition.rules());
+        state_report::show(&folder, &slug, &spec, &all_values, edition.rules(), current.has_database_url);
         let plan = slug.plan.take();
         if plan.is_some() && current.is_released && running.build.is_none() && place::asked(&folder).is_none() {
             say(

@@ -36,6 +36,14 @@ pub(super) fn find(folder: &Path) -> BTreeSet<LocalState> {
     found
 }
 
+/// The SQLite file that the app opens only if it has no `DATABASE_URL`: the code that names the file also reads that variable.
+pub(super) fn fallback_database(folder: &Path) -> Option<String> {
+    files(folder).iter().filter(|path| is_code(path)).find_map(|path| {
+        let code = String::from_utf8_lossy(&read_start(path, CODE_BYTES_MAX)?).into_owned();
+        sqlite_file_in(&code).filter(|_| code.contains("DATABASE_URL")).map(str::to_owned)
+    })
+}
+
 fn files(top: &Path) -> Vec<PathBuf> {
     let mut files = Vec::new();
     let mut folders = vec![top.to_owned()];
@@ -74,4 +82,19 @@ pub(super) fn read_start(path: &Path, bytes: u64) -> Option<Vec<u8>> {
     let mut start = Vec::new();
     File::open(path).ok()?.take(bytes).read_to_end(&mut start).ok()?;
     Some(start)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_file_beside_the_variable_is_a_fallback() {
+        let folder = tempfile::tempdir().expect("a folder");
+        fs::write(folder.path().join("cache.py"), "sqlite3.connect('cache.db')").expect("written");
+        assert_eq!(fallback_database(folder.path()), None);
+        fs::write(folder.path().join("config.py"), "environ.get('DATABASE_URL') or 'sqlite:///app.db'")
+            .expect("written");
+        assert_eq!(fallback_database(folder.path()).as_deref(), Some("app.db"));
+    }
 }

@@ -8,8 +8,16 @@ use regrow_build::app::Slug;
 use regrow_client::exit::{plain, say};
 use regrow_model::app::Rules;
 use regrow_model::spec::{Group, Spec};
+use std::path::Path;
 
-pub(super) fn show(folder: &AppFolder<'_>, slug: &Slug<'_>, spec: &Spec, secrets: &SecretValues, rules: Rules) {
+pub(super) fn show(
+    folder: &AppFolder<'_>,
+    slug: &Slug<'_>,
+    spec: &Spec,
+    secrets: &SecretValues,
+    rules: Rules,
+    has_database_url: bool,
+) {
     let volumes = |group: &Group| match (group.image_source(), &group.image) {
         (Some(source), _) => slug.images.get(&source.key()).map(|image| image.volumes.clone()).unwrap_or_default(),
         (None, Some(image)) => slug.volumes_of(image),
@@ -17,6 +25,9 @@ pub(super) fn show(folder: &AppFolder<'_>, slug: &Slug<'_>, spec: &Spec, secrets
     };
     let image_volumes = spec.groups.iter().map(|(name, group)| (name, volumes(group))).collect();
     let mut local = local_state::find(&folder.path);
+    if has_database_url && let Some(fallback) = local_state::fallback_database(&folder.path) {
+        local.retain(|state| !matches!(state, LocalState::Sqlite(path) if Path::new(path).ends_with(&fallback)));
+    }
     let urls = secrets.iter().filter(|(_, value)| value.starts_with("sqlite") && value.contains(":/"));
     local.extend(urls.map(|(name, _)| LocalState::SqliteUrl(name.clone())));
     let state = AppState { spec, source: folder.spec_source(), image_volumes, local };
