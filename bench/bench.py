@@ -17,8 +17,8 @@ from cluster import REGROW, ROOT
 from figures import version
 
 # Modules beside this one, each with a TITLE and `section(quick)`, in the order of the page.
-SECTIONS = ["loop", "routes", "network", "deploy", "builds", "readers", "containers", "sandbox", "backups", "databases", "page", "node_death",
-            "workers", "etcd", "gossip", "jobs", "inventory", "logs", "shipping", "registry", "redis_proxy", "redis_migrate"]
+SECTIONS = ["loop", "routes", "network", "deploy", "builds", "readers", "containers", "sandbox", "backups", "databases", "page", "app_page",
+            "node_death", "workers", "etcd", "gossip", "jobs", "inventory", "logs", "shipping", "registry", "redis_proxy", "redis_migrate"]
 # These do not measure the packaged program. They run only when they are named.
 PARTS = ["first_run", "planners", "engine"]
 # The disk is quiet when no sync has taken so long, for so long.
