@@ -18,20 +18,29 @@ impl Deploy<'_> {
     /// Errors: why it would be refused.
     pub fn preview(self, release: &Release, now: Time) -> Result<Vec<Difference>, ReleaseError> {
         self.check(release)?;
-        Ok(self.write(&self.touched(release), release, &CauseId::new(now, 0), now).differences)
+        let settled = self.view_without_rollout(now);
+        let deploy = Deploy(App { view: settled.as_ref().unwrap_or(self.view), ..*self });
+        Ok(deploy.differences(release, now))
     }
 
     /// The same for a new release, whose commands come first.
     pub fn preview_new(self, release: &Release, now: Time) -> Result<Vec<Difference>, ReleaseError> {
         let commands = release.commands.keys().filter(|_| release != self.current());
         let run = |object: &Ref| Difference::new(object.clone(), Verb::Create, vec!["runs once, first".to_owned()]);
-        let Some(view) = self.view_without_rollout(now) else {
-            return Ok(commands.map(run).chain(self.preview(release, now)?).collect());
-        };
-        self.check(release)?;
-        let settled = Deploy(App { view: &view, ..*self });
-        let applied = settled.write(&self.touched(release), release, &CauseId::new(now, 0), now);
-        Ok(commands.map(run).chain(applied.differences).collect())
+        Ok(commands.map(run).chain(self.preview(release, now)?).collect())
+    }
+
+    /// The same for a rollback.
+    pub fn preview_return(self, target: &Current, now: Time) -> Result<Vec<Difference>, ReleaseError> {
+        let release = self.restored(self.release(target.release).ok_or(ReleaseError::Gone)?);
+        let state = DeployState { back: Some(target.clone()), ..self.state.clone() };
+        let deploy = Deploy(App { state: &state, ..*self });
+        deploy.check(&release)?;
+        Ok(deploy.differences(&release, now))
+    }
+
+    fn differences(self, release: &Release, now: Time) -> Vec<Difference> {
+        self.write(&self.touched(release), release, &CauseId::new(now, 0), now).differences
     }
 
     /// The view with the current release in place of the one that is being rolled out. `None`: there is no such release.
@@ -50,16 +59,9 @@ impl Deploy<'_> {
         Some(view)
     }
 
-    /// The same for a rollback.
-    pub fn preview_return(self, target: &Current, now: Time) -> Result<Vec<Difference>, ReleaseError> {
-        let release = self.restored(self.release(target.release).ok_or(ReleaseError::Gone)?);
-        let state = DeployState { back: Some(target.clone()), ..self.state.clone() };
-        Deploy(App { state: &state, ..*self }).preview(&release, now)
-    }
-
     /// Refuses a release that would start an instance without its data.
     pub(super) fn keeps_data(self, release: &Release, now: Time) -> Result<(), data::Unconfirmed> {
-        data::Unconfirmed::check(&self.write(&self.touched(release), release, &CauseId::new(now, 0), now).differences)
+        data::Unconfirmed::check(&self.differences(release, now))
     }
 
     /// Refuses a release that would overwrite the objects or take the traffic of others, or that lacks a secret.
