@@ -33,6 +33,7 @@ mod shared;
 mod spec_cache;
 pub(crate) mod spec_files;
 pub(crate) mod state_warnings;
+pub(crate) mod tail;
 #[cfg(test)]
 mod tests;
 mod watch;

@@ -4,7 +4,7 @@ use super::diff::plain_lines;
 use super::hashes::KnownHashes;
 use super::ship::Shipment;
 use crate::client::compression::Compression;
-use crate::decide::server_build::keep_tail;
+use crate::decide::tail::keep_tail;
 use crate::wire::builds::{BuildEvent, ImageOrder, PackedImage, Refresh};
 use crate::wire::builds::{BuildTarget, NewBuild};
 use crate::wire::{BUILD_OUTPUT_BYTES_MAX, NewRelease};

@@ -3,9 +3,7 @@
 mod output;
 mod pins;
 mod settings;
-mod tail;
 
 pub(crate) use output::{OutputRules, binaries_of};
 pub(crate) use pins::{PackageRequest, Pins, recorded_key};
 pub(crate) use settings::{BuildSettings, affects_installation, filled_in, secrets_in, variables_of};
-pub(crate) use tail::keep_tail;

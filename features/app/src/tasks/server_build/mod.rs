@@ -25,7 +25,7 @@ pub use error::{FailedBuild, ServerBuildError};
 
 use crate::client::pipe::blocking;
 use crate::context::Context;
-use crate::decide::server_build::keep_tail;
+use crate::decide::tail::keep_tail;
 use crate::wire::BUILD_OUTPUT_BYTES_MAX;
 use log::BuildLog;
 use order::BuildOrder;

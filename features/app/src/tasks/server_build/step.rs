@@ -4,7 +4,7 @@ use super::ServerBuildError;
 use super::log::{BuildLog, LineBuffer};
 use super::workspace::Workspace;
 use crate::client::blobs::check_room;
-use crate::decide::server_build::keep_tail;
+use crate::decide::tail::keep_tail;
 use regrow_agent::Agent;
 use regrow_control::features::group::one_off::OneOff;
 use regrow_model::process::Process;
