@@ -94,7 +94,7 @@ impl Setup {
         ];
         let mut apis =
             Vec::from_iter(features.iter_mut().flat_map(|feature| std::mem::take(&mut feature.apis)).chain(core));
-        apis.push(regrow_api::openapi::api(&apis));
+        apis.push(regrow_api::mount::document_api(&apis));
         apis
     }
 

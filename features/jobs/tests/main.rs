@@ -26,7 +26,7 @@ use tonic::codegen::Service;
 /// Everything behind its checks, over a queue.
 pub(crate) fn router(queue: &Arc<MemoryQueue>) -> Router {
     let mut apis = regrow_jobs::api::apis(queue.clone(), None);
-    apis.push(regrow_api::openapi::api(&apis));
+    apis.push(regrow_api::mount::document_api(&apis));
     mount(apis, Guard::open(Audit::off()))
 }
 

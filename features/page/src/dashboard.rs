@@ -1,17 +1,20 @@
 //! The data of the web page. All open pages share one snapshot, and none waits long for the store or for other nodes.
 
-use crate::api::Snapshot;
 use regrow_agent::Agent;
+use regrow_agent::samples::Sample;
 use regrow_agent::task::spawn;
 use regrow_api::AgentError;
 use regrow_api::wire::UsageQuery;
 use regrow_control::explain::{Explanation, explain};
-use regrow_control::features::app::Deploy;
+use regrow_control::features::app::{Deploy, DeployDetails};
 use regrow_control::features::job::order::{self, RunRequest};
 use regrow_control::reconcile::Command;
+use regrow_control::status::Status;
 use regrow_control::status::usage::Usage;
 use regrow_jobs::api::Jobs;
 use regrow_jobs::wire::RunsQuery;
+use regrow_model::records::Events;
+use regrow_model::run::Run;
 use regrow_model::{Name, Plan, Ref};
 use regrow_node::clock::now;
 use regrow_proxy::{Proxy, Traffic};
@@ -32,6 +35,25 @@ const TRAFFIC_EVERY: Duration = Duration::from_secs(10);
 const STORE_WAIT_MAX: Duration = Duration::from_millis(500);
 /// Runs in a snapshot.
 const RUNS: usize = 6;
+
+/// The data that all pages show.
+#[derive(Clone)]
+pub(crate) struct Snapshot {
+    /// As `regrow status` has it.
+    pub(crate) status: Status,
+    /// All apps.
+    pub(crate) apps: Arc<[DeployDetails]>,
+    /// The oldest first.
+    pub(crate) events: Events,
+    /// Up to half a minute old; empty at first.
+    pub(crate) usage: Arc<Usage>,
+    /// Up to ten seconds old; empty at first, and without apps.
+    pub(crate) traffic: Arc<Traffic>,
+    /// Of the last hour, the oldest first.
+    pub(crate) history: Vec<Sample>,
+    /// Some runs that have not ended.
+    pub(crate) runs: Vec<Run>,
+}
 
 /// The page's backend.
 pub(crate) struct DashboardApi {

@@ -10,6 +10,7 @@
 
 mod api;
 mod body;
+mod document;
 mod forwarded;
 mod guard;
 mod in_process;
@@ -25,6 +26,7 @@ pub use body::name;
 pub use body::not_found;
 pub use body::read;
 pub use body::usage;
+pub use document::document_api;
 pub use forwarded::{TokenFinder, VIA_WORKER, via_worker};
 pub use guard::FailureReason;
 pub use guard::refuse;

@@ -17,7 +17,7 @@ const INTRODUCTION: &str = "Every agent serves this API, by default at http://12
     Only agents and Regrow's own commands call the routes with `x-internal`, so their bodies are not described. The routes below `/v1` \
     have the requests and responses of Consul, and those below `/cache` those of Bazel's HTTP cache.";
 
-pub(super) fn document(routes: &[Description]) -> Value {
+pub(crate) fn document(routes: &[Description]) -> Value {
     let settings = SchemaSettings::draft2020_12().with(|settings| {
         settings.definitions_path = "/components/schemas".into();
         settings.meta_schema = None;

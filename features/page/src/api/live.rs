@@ -5,7 +5,8 @@
 
 use super::layout::{self, Refresh};
 use super::viewer::Viewer;
-use super::{LogSource, Pages, Snapshot, views};
+use super::{LogSource, Pages, views};
+use crate::dashboard::Snapshot;
 use axum::body::{Body, Bytes};
 use axum::response::IntoResponse;
 use futures_util::{StreamExt, stream};

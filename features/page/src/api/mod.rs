@@ -1,6 +1,6 @@
 //! The web page: `/` and `/ui/…`, rendered here.
 //!
-//! **Flow.** A view ([`views`]) turns a [`Snapshot`] into sections of HTML. A request gets them in the [`layout`]. The same
+//! **Flow.** A view ([`views`]) turns a [snapshot](crate::dashboard::Snapshot) into sections of HTML. A request gets them in the [`layout`]. The same
 //! URL with `Accept: text/event-stream` gets the sections that change, and new output ([`live`]). A button is a link to the
 //! plan of a [`change`] or an [`app_change`], whose form carries it out. A command runs in a [`terminal`].
 //!
@@ -29,7 +29,6 @@ use crate::dashboard::DashboardApi;
 use crate::scripts::runner::ScriptRunner;
 use regrow_access::api::login::LimitedLogins;
 use regrow_agent::Agent;
-use regrow_agent::samples::Sample;
 use regrow_api::mount::{Api, CrossOrigin, FORM_BYTES_MAX, Permission};
 use regrow_jobs::api::Jobs;
 use regrow_logs::tasks::LogArchive;
@@ -40,35 +39,10 @@ use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use regrow_api::OutputOf;
 use regrow_control::access::{Access, Asked};
-use regrow_control::features::app::DeployDetails;
-use regrow_control::status::Status;
-use regrow_control::status::usage::Usage;
 use regrow_logs::wire::SearchRequest;
-use regrow_model::records::Events;
-use regrow_model::run::Run;
 use regrow_model::{Kind, RunId};
-use regrow_proxy::Traffic;
 use std::sync::Arc;
 use viewer::Viewer;
-
-/// The data that all pages show.
-#[derive(Clone)]
-pub struct Snapshot {
-    /// As `regrow status` has it.
-    pub status: Status,
-    /// All apps.
-    pub apps: Arc<[DeployDetails]>,
-    /// The oldest first.
-    pub events: Events,
-    /// Up to half a minute old; empty at first.
-    pub usage: Arc<Usage>,
-    /// Up to ten seconds old; empty at first, and without apps.
-    pub traffic: Arc<Traffic>,
-    /// Of the last hour, the oldest first.
-    pub history: Vec<Sample>,
-    /// Some runs that have not ended.
-    pub runs: Vec<Run>,
-}
 
 /// Whose output a page follows.
 #[derive(Clone, Debug)]

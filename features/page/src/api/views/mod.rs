@@ -16,9 +16,10 @@ mod search;
 mod services;
 mod timeline;
 
+use super::Pages;
 use super::layout::{Content, Refresh};
 use super::viewer::Viewer;
-use super::{Pages, Snapshot};
+use crate::dashboard::Snapshot;
 use regrow_agent::api::cluster::as_seen_by;
 use regrow_api::AgentError;
 use regrow_api::mount::not_found;

@@ -1,9 +1,10 @@
 //! Nodes, and other members of gossip. Those that have failed stay in the list.
 
 use super::Sources;
+use crate::api::chart;
 use crate::api::layout::Content;
 use crate::api::widgets::{self, age, link, sentence, state};
-use crate::api::{Snapshot, chart};
+use crate::dashboard::Snapshot;
 use maud::{Markup, html};
 use regrow_control::status::Status;
 use regrow_model::Name;

@@ -5,7 +5,8 @@ use crate::api::change::{Verb, button};
 use crate::api::widgets::{Tone, clock, sentence};
 use regrow_text::counted;
 
-use crate::api::{Snapshot, chart};
+use crate::api::chart;
+use crate::dashboard::Snapshot;
 use maud::{Markup, html};
 use regrow_api::wire::Refusal;
 use regrow_control::features::app::Progress;

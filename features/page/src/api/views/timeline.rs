@@ -1,9 +1,9 @@
 //! Events, in chains: what began something, and what followed from it.
 
 use super::Sources;
-use crate::api::Snapshot;
 use crate::api::layout::Content;
 use crate::api::widgets::{self, card, clock, sentence, url};
+use crate::dashboard::Snapshot;
 use regrow_text::counted;
 
 use maud::{Markup, html};

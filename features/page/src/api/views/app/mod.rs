@@ -10,11 +10,12 @@ mod terminal;
 mod traffic;
 
 use super::Sources;
+use crate::api::Pages;
 use crate::api::app_change::{Buttons, Verb};
 use crate::api::layout::Content;
 use crate::api::viewer::Viewer;
 use crate::api::widgets::{Tone, clock, sentence};
-use crate::api::{Pages, Snapshot};
+use crate::dashboard::Snapshot;
 use maud::{Markup, html};
 use regrow_api::mount::not_found;
 use regrow_api::wire::Refusal;
