@@ -2,7 +2,7 @@
 # From `regrow ui`, a user finds a failing request, changes a variable, rolls back, adds a domain, uses a terminal and restores a backup.
 # Markup stays text. Other users and other sites cannot use the tunnel. On the page's own domain, the viewer of one app sees only that
 # app and changes nothing, and the API stays closed. The charts outlast a restart of the agent.
-# shellcheck source=tests/backups/lib.sh
+# shellcheck source=tests/backups/lib.sh disable=SC2119
 . "$REPOSITORY/tests/backups/lib.sh"
 # shellcheck source=tests/page/lib.sh
 . "$REPOSITORY/tests/page/lib.sh"

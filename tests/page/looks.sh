@@ -1,7 +1,7 @@
 #!/bin/bash
 # Every page of an empty, a healthy and a failing cluster fits a phone, and axe finds no serious problem in light or dark.
 # With SCREENSHOTS=FOLDER, it saves a picture of each.
-# shellcheck source=tests/backups/lib.sh
+# shellcheck source=tests/backups/lib.sh disable=SC2119
 . "$REPOSITORY/tests/backups/lib.sh"
 # shellcheck source=tests/page/lib.sh
 . "$REPOSITORY/tests/page/lib.sh"

@@ -1,7 +1,7 @@
 #!/bin/bash
 # The page says when a change was rolled back, and loses no line of a burst. A terminal outlasts a reload, a cut link and many tabs.
 # A plan during a rollout has only its own change. An app that takes the name of a removed app's route does not see its requests.
-# shellcheck source=tests/backups/lib.sh
+# shellcheck source=tests/backups/lib.sh disable=SC2119
 . "$REPOSITORY/tests/backups/lib.sh"
 # shellcheck source=tests/page/lib.sh
 . "$REPOSITORY/tests/page/lib.sh"

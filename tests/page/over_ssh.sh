@@ -1,7 +1,7 @@
 #!/bin/bash
 # `regrow ui` works where only ssh is open, and goes on when its node fails. The page shows the output of a build, and exports, opens
 # and restores a database. A worker serves the page's domain too.
-# shellcheck source=tests/databases/lib.sh
+# shellcheck source=tests/databases/lib.sh disable=SC2119
 . "$REPOSITORY/tests/databases/lib.sh"
 # shellcheck source=tests/page/lib.sh
 . "$REPOSITORY/tests/page/lib.sh"
