@@ -68,7 +68,8 @@ def load_ms(cluster: Cluster, path: str, text: str) -> float:
 
 
 def measure(rounds: int) -> Figures:
-    with closing(Cluster(json.dumps({"cluster": "bench"}))) as cluster:
+    subprocess.run([REGROW, "secret", "new-key", "master.key"], capture_output=True, check=True)
+    with closing(Cluster("cluster: bench\n", flags=["--master-key", Path("master.key").resolve()])) as cluster:
         until("the agent responds", cluster.status)
         names = [f"app{number}" for number in range(APPS)]
         with ThreadPoolExecutor(10) as pool:
