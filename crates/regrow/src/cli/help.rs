@@ -33,7 +33,7 @@ pub(super) fn everyday(command: Command) -> Command {
     let note = super::variant::NOTE.map(|note| format!("\n{note}\n")).unwrap_or_default();
     command.help_template(format!(
         "{about}\n{{usage-heading}} {{usage}}\n\n{described}\n{header}Commands with subcommands, such as `regrow group scale`:{header:#}\n{nouns}\n\n\
-         `regrow COMMAND --help` has options and examples. `regrow help --all` lists all\ncommands, and the options for connecting to an agent.\n{note}"
+         `regrow COMMAND --help` has examples. `regrow help --all` lists all commands.\n{note}"
     ))
 }
 
