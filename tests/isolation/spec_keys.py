@@ -76,7 +76,7 @@ def try_example(needs, type_name, example):
     if needs == "free":
         return mismatch("plain", None)
     if needs == "never":
-        return mismatch("plain", "cannot come from an app|there is no .* `blog-web`|is not known here|exclude each other")
+        return mismatch("plain", "cannot come from an app|there is no .* `blog-web`|is not known here|exclude each other|only the cluster's spec may")
     refusal = "--secret shared" if needs == "secret" else f"--allow {needs}`"
     return mismatch("plain", refusal) or mismatch(needs, None)
 
