@@ -75,7 +75,11 @@ impl Charts<'_> {
                 (self.chart("bad", &format!("Errors per {step}"), format!("{} in total", all.errors), |counts| counts.errors as f64))
                 (self.chart("good", "Mean latency in ms", all.latency(), mean_ms))
             }
-            p.legend { span { "┊ marks a release." } span { "An error is a status of 500 or above, or no response." } }
+            p.legend {
+                span { "┊ marks a release." }
+                span { "An error is a status of 500 or above, or no response." }
+                span { "Latency is a moving mean of each instance's last 1,024 requests." }
+            }
         }
     }
 
