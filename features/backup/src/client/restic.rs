@@ -383,7 +383,8 @@ fn check_file(message: &str) -> Result<(), OrderError> {
 /// Fails for a line after which restic's run is of no use.
 fn check_line(line: &str) -> Result<(), OrderError> {
     if SIGNS_OF_NO_ROOM.iter().any(|sign| line.contains(sign)) {
-        return Err(OrderError::Full("for the repository, or for restic's temporary files".to_owned()));
+        let place = "for the repository, which leaves a tenth of a node's disk free, or for restic's temporary files";
+        return Err(OrderError::Full(place.to_owned()));
     }
     let Some((_, retry)) = line.split_once("retrying after ") else {
         // restic finds out in this way that a repository is new.
