@@ -55,9 +55,9 @@ async fn check(view: &View, issuers: &Issuers<'_>, domain: &Domain) -> Finding {
         let silent = silent?;
         if let Some(ip) = closed.iter().find(|ip| !silent.contains(ip)) {
             let problem = format!("{domain} leads to {ip}, where port 80 answers, but port 443 does not");
-            return Ok(
-                Finding::problem(problem).with_fix("open that port in the node's firewall, and in its provider's")
-            );
+            return Ok(Finding::problem(problem).with_fix(
+                "for ufw or firewalld: regrow node add MACHINE --firewall open; also check your provider's firewall",
+            ));
         }
         Ok(match silent.first() {
             Some(ip) => Finding::note(format!("{domain} also leads to {ip}, where port 80 does not answer"))

@@ -132,7 +132,7 @@ fn tcp(from: &str, to: &str, address: SocketAddr, service: Service, result: &Tcp
         Tcp::Connected => None,
         Tcp::Refused => Some(
             Finding::problem(format!("{path} is refused"))
-                .with_fix(format!("{open}; if nothing listens there: systemctl restart regrow")),
+                .with_fix(format!("on {to}: systemctl start regrow; if its agent already runs, then {open}")),
         ),
         Tcp::Failed(why) => Some(Finding::problem(format!("{path} fails: {why}")).with_fix(open)),
     }
