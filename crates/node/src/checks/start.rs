@@ -66,10 +66,36 @@ fn mismatch(listeners: &[SocketAddr], expected: SocketAddr) -> Option<String> {
     if on_port().any(|listener| listener.ip().is_unspecified() || listener.ip() == expected.ip()) {
         return None;
     }
-    Some(match on_port().next() {
-        Some(other) => {
-            format!("the program listens only on {}: use $ADDRESS ({}) or 0.0.0.0", other.ip(), expected.ip())
-        }
-        None => format!("the program listens on port {}: use $PORT ({})", listeners.first()?.port(), expected.port()),
+    let right_address = format!("$ADDRESS ({}) or 0.0.0.0", expected.ip());
+    if let Some(other) = on_port().next() {
+        return Some(format!("the program listens only on {}: use {right_address}", other.ip()));
+    }
+    let other = listeners.first()?;
+    let wrong_port = format!("the program listens on port {}: use $PORT ({})", other.port(), expected.port());
+    let has_right_address = other.ip().is_unspecified() || other.ip() == expected.ip();
+    Some(if has_right_address {
+        wrong_port
+    } else {
+        format!("{wrong_port}, and {right_address} in place of {}", other.ip())
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_fault_of_a_listener_is_named() {
+        let check = |listener: &str| {
+            mismatch(&[listener.parse().expect("an address")], "10.0.0.1:20000".parse().expect("an address"))
+        };
+        assert_eq!(check("0.0.0.0:20000"), None);
+        assert_eq!(check("0.0.0.0:80").as_deref(), Some("the program listens on port 80: use $PORT (20000)"));
+        assert_eq!(
+            check("127.0.0.1:80").as_deref(),
+            Some(
+                "the program listens on port 80: use $PORT (20000), and $ADDRESS (10.0.0.1) or 0.0.0.0 in place of 127.0.0.1"
+            )
+        );
+    }
 }
