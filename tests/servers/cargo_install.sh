@@ -5,7 +5,10 @@ repository=$(realpath "$(dirname "$0")/../..")
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
 cd "$folder"
-cargo install --locked --debug --git "file://$repository" --root . --target-dir "$repository/target/installed" regrow
+builds=$repository/target/installed
+# Cargo takes a checkout from git for unchanged, so it would reuse the crates of an earlier commit. The dependencies stay.
+rm -rf "$builds"/debug/.fingerprint/regrow*
+cargo install --locked --debug --git "file://$repository" --root . --target-dir "$builds" regrow
 bin/regrow example shop
 cd shop
 # shellcheck disable=SC2016 # the inner shell expands it
