@@ -128,8 +128,9 @@ fn finds_faults_and_their_fixes() {
         &["n3: cannot check it", "n3: TCP from n2 to n3 at 10.77.0.3:8500", "n3: the clock is 1900."],
     );
 
-    // Only the commands for the network stay inside a namespace.
-    for (host, fix) in problems.iter().filter_map(|problem| problem.fix.strip_prefix("on n")?.split_once(": ")) {
+    // Every agent runs, and only the commands for the network stay inside a namespace.
+    let fixes = problems.iter().filter_map(|problem| problem.fix.rsplit("if its agent already runs, then ").next());
+    for (host, fix) in fixes.filter_map(|fix| fix.strip_prefix("on n")?.split_once(": ")) {
         let command = fix.split(';').next().filter(|command| command.starts_with("ip")).expect("ip or iptables");
         shell(&hosts, host.parse().expect("a number"), command);
     }
