@@ -138,7 +138,8 @@ fn ask_first() -> Session {
     s.cli(&["plan"]);
     s.cli(&["apply"]);
     s.cluster.until_healthy();
-    s.cluster.ok(&["apply"]);
+    // The instances are healthy before the end of the rollout is recorded. A plan in between lists that record.
+    s.cluster.ok(&["apply", "--wait", "60s"]);
     for words in [
         &["status"][..],
         &["plan"],
