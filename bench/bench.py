@@ -19,8 +19,8 @@ from figures import version
 # Modules beside this one, each with a TITLE and `section(quick)`, in the order of the page.
 SECTIONS = ["loop", "routes", "network", "deploy", "builds", "readers", "containers", "sandbox", "backups", "databases", "page", "app_page",
             "node_death", "workers", "etcd", "gossip", "jobs", "inventory", "logs", "shipping", "registry", "redis_proxy", "redis_migrate"]
-# These do not measure the packaged program. They run only when they are named.
-PARTS = ["first_run", "planners", "engine"]
+# These need other builds than that of the packaged program. They run only when they are named.
+PARTS = ["first_run", "planners", "engine", "last_release"]
 # The disk is quiet when no sync has taken so long, for so long.
 SLOW_SYNC_S, QUIET_S = 0.03, 3
 QUIET_WAIT_MAX_S = 90

@@ -1,4 +1,4 @@
-"""One changed line of the tutorial's Django app, until all visitors get it: beside release 0.2.0, and beside Compose. Needs root."""
+"""One changed line of the tutorial's Django app, until all visitors get it, beside Compose. Needs root."""
 
 import os
 import re
@@ -18,7 +18,6 @@ from figures import PeerTable, version
 from trial import Figures
 
 TITLE = "One changed line of Django"
-LAST_RELEASE = "79790ea"
 EXTRAS = Path("/usr/local/lib/regrow-tests")
 WHEELS = EXTRAS / "build-wheels"
 # The tutorial's dependencies have about 3,800 files.
@@ -108,8 +107,8 @@ def add_dependency(files: int) -> None:
     shell("echo bulk==1 >>shop/requirements.txt")
 
 
-def by_regrow(count: int, extra_files: int, is_last_release: bool) -> Figures:
-    regrow = last_release() if is_last_release else REGROW
+def prepare(regrow: str | Path, extra_files: int = 0) -> None:
+    """The app's folder, three nodes, and the mirror of its packages."""
     os.environ.update(REGROW_DATA="n1", REGROW_CACHE=str(Path("cache").resolve()))
     copy_app()
     shutil.copytree(WHEELS, "wheels")
@@ -118,14 +117,18 @@ def by_regrow(count: int, extra_files: int, is_last_release: bool) -> Figures:
     start_nodes(regrow)
     start_mirror("large-channel", "wheels")
     shell(f"echo password | '{regrow}' secret set shop-db")
-    if is_last_release:
-        os.environ.update(PIP_INDEX_URL=f"{MIRROR}/pypi", PIP_TRUSTED_HOST="10.78.0.254")
-        shell(f"sed -i /^sandbox:/d shop/regrow.yaml; '{regrow}' deploy -C shop")
-    else:
-        Path("regrow.yaml").write_text(f"{{cluster: bench, edition: 2, runtimes: {{mirror: '{MIRROR}/conda'}}}}")
-        shell(f"echo PIP_INDEX_URL={MIRROR}/pypi >index.env; '{regrow}' apply; '{regrow}' deploy -C shop --env-file index.env")
+
+
+def time_deploys(regrow: str | Path, count: int) -> Figures:
     visits = ["curl", "-sk", "--noproxy", "*", "--connect-to", "::10.78.0.1:", "-w", "|", *["https://shop.localhost"] * 4]
     return time_changes(count, [regrow, "deploy", "-C", "shop"], lambda: subprocess.check_output(visits).split(b"|")[:-1])
+
+
+def by_regrow(count: int, extra_files: int) -> Figures:
+    prepare(REGROW, extra_files)
+    Path("regrow.yaml").write_text(f"{{cluster: bench, edition: 2, runtimes: {{mirror: '{MIRROR}/conda'}}}}")
+    shell(f"echo PIP_INDEX_URL={MIRROR}/pypi >index.env; '{REGROW}' apply; '{REGROW}' deploy -C shop --env-file index.env")
+    return time_deploys(REGROW, count)
 
 
 def by_compose(count: int) -> Figures:
@@ -148,24 +151,15 @@ def by_compose(count: int) -> Figures:
         return time_changes(count, ["sh", "-c", deploy], lambda: [get(port, "/") for port in (8001, 8002, 8003)])
 
 
-def last_release() -> str:
-    return subprocess.check_output([ROOT / "scripts/build-release.sh", LAST_RELEASE, "release"], text=True).strip()
-
-
 def section(quick: bool) -> str:
     count = 2 if quick else 5
-    # Its build needs the network, which a trial does not have.
-    last_release()
-    ours = trial.run(by_regrow, count, 0, False)
-    earlier = trial.run(by_regrow, count, 0, True)
+    ours = trial.run(by_regrow, count, 0)
     compose = trial.run(by_compose, count)
-    larger = trial.run(by_regrow, count, EXTRA_FILES, False)
+    larger = trial.run(by_regrow, count, EXTRA_FILES)
     table = PeerTable(f"{count} changes, s", "the other")
     for label, figures, other, factor in [
-        ("until it is live, beside release 0.2.0", ours, earlier, 1 / 3),
-        ("beside a cached `docker build` and `compose up`", ours, compose, 1),
+        ("until it is live, beside a cached `docker build` and `compose up`", ours, compose, 1),
         ("with ten times the files of dependencies, beside the plain app", larger, ours, 2),
     ]:
         table.compare(label, "{:.1f}", figures["live"], other["live"], round(factor * statistics.median(other["live"]), 1))
-    table.compare("until the command exits, beside release 0.2.0", "{:.1f}", ours["done"], earlier["done"])
     return f"{version('dockerd', '--version').split(',')[0]}.\n\n{table}"
