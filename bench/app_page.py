@@ -19,6 +19,8 @@ from trial import Figures
 TITLE = "The pages of apps"
 APPS = 50
 RELEASES = 4
+# A deploy mostly waits for its verdict.
+PARALLEL_DEPLOYS = 25
 WEEK_MINUTES = 7 * 24 * 60
 # Regrow takes a new snapshot for a load after this time.
 SNAPSHOT_S = 6
@@ -72,7 +74,7 @@ def measure(rounds: int) -> Figures:
     with closing(Cluster("cluster: bench\n", flags=["--master-key", Path("master.key").resolve()])) as cluster:
         until("the agent responds", cluster.status)
         names = [f"app{number}" for number in range(APPS)]
-        with ThreadPoolExecutor(10) as pool:
+        with ThreadPoolExecutor(PARALLEL_DEPLOYS) as pool:
             list(pool.map(lambda name: deploy(cluster, name), names))
         for name in names:
             write_week(cluster.folder / f"data/traffic/{name}-web")

@@ -133,7 +133,7 @@ def measure(rounds):
 def section(quick):
     """The section of RESULTS.md."""
     with tempfile.TemporaryDirectory() as folder:
-        command = ["unshare", "--net", "--mount", sys.executable, "-B", __file__, "1" if quick else "5"]
+        command = ["unshare", "--net", "--mount", sys.executable, "-B", __file__, "1" if quick else "3"]
         rounds = json.loads(subprocess.check_output(command, cwd=folder, env=dict(os.environ, REGROW=str(REGROW))))
     table = Table(f"ms, {len(rounds)} rounds", "Regrow", "Compose with `restart: always`", "ratio")
     for key, text in FIGURES.items():

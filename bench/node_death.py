@@ -22,7 +22,7 @@ from figures import PeerTable, spread
 
 TITLE = "A failed node"
 WAIT_S = 90
-RUNS = 5
+RUNS = 3
 # Time for a new cluster to come to rest.
 SETTLE_S = 10
 NODES = (1, 2, 3)
