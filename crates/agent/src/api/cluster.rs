@@ -2,14 +2,14 @@
 
 use super::app_access::{self, AppObjects, may_read, may_use};
 use crate::Agent;
-use axum::extract::{Path, Query, State};
+use axum::extract::{Path, State};
 use axum::http::HeaderMap;
 use axum::http::StatusCode;
 use axum::response::Response;
 use axum::{Extension, Json};
 use regrow_api::access::{Caller, RequestContext};
 use regrow_api::answer::OutputOf;
-use regrow_api::mount::{Api, Permission, RequestLine, lines, name, usage, via_worker};
+use regrow_api::mount::{Api, Permission, Query, RequestLine, lines, name, usage, via_worker};
 use regrow_api::openapi::LINES;
 use regrow_api::openapi::{JsonBody, Route, Shape};
 use regrow_api::wire::{

@@ -15,6 +15,7 @@ mod forwarded;
 mod guard;
 mod in_process;
 mod permissions;
+mod query;
 mod same_origin;
 mod share;
 
@@ -33,6 +34,7 @@ pub use guard::refuse;
 pub use in_process::InProcessApi;
 pub(crate) use permissions::is_below;
 pub use permissions::{Permission, Permissions, RequestLine, is_covered};
+pub use query::Query;
 pub use same_origin::host;
 pub use share::Share;
 

@@ -1,11 +1,11 @@
 //! Describes a handler by the types of its arguments and of its response.
 
 use super::route::{Body, JSON, Operation, Shape, SuccessResponse};
-use crate::mount::read;
+use crate::mount::{Query, read};
 use crate::wire::Refusal;
 use axum::body::Bytes;
-use axum::extract::rejection::{BytesRejection, QueryRejection};
-use axum::extract::{FromRequest, Path, Query, RawQuery, Request, State};
+use axum::extract::rejection::BytesRejection;
+use axum::extract::{FromRequest, Path, RawQuery, Request, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use axum::{Extension, Json};
@@ -97,12 +97,6 @@ impl DescribeArgument for RawQuery {}
 impl<Q: JsonSchema> DescribeArgument for Query<Q> {
     fn describe(operation: &mut Operation) {
         operation.query = Some(Shape::Of(Q::json_schema));
-    }
-}
-
-impl<Q: JsonSchema> DescribeArgument for Result<Query<Q>, QueryRejection> {
-    fn describe(operation: &mut Operation) {
-        Query::<Q>::describe(operation);
     }
 }
 

@@ -7,6 +7,7 @@ use axum::response::Response;
 use http::{Request, StatusCode, header};
 use regrow_api::access::{Audit, Guard};
 use regrow_api::mount::{Api, mount};
+use regrow_api::wire::Refusal;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -76,6 +77,18 @@ async fn operations_have_responses_and_names_of_their_own() {
         schemas.keys().filter(|name| name.strip_suffix('2').is_some_and(|stem| schemas.contains_key(stem))),
     );
     assert!(numbered.is_empty(), "give these another name with `#[schemars(rename)]`: {numbered:?}");
+}
+
+#[tokio::test]
+async fn a_query_that_does_not_fit_gets_the_described_refusal() {
+    let (_, mut routes) = open_agent().await;
+    for path in ["/api/events?last=x", "/api/audit?last=x", "/api/runs?limit=x"] {
+        let response = call(&mut routes, "GET", path).await;
+        assert_eq!(response.status(), StatusCode::BAD_REQUEST, "{path}");
+        let bytes = axum::body::to_bytes(response.into_body(), usize::MAX).await.expect("a body");
+        let refusal: Refusal = serde_json::from_slice(&bytes).expect("a refusal");
+        assert!(refusal.error.contains("invalid digit"), "{path}: {}", refusal.error);
+    }
 }
 
 #[tokio::test]

@@ -1,13 +1,13 @@
 //! Tokens and the audit log over HTTP: what the command line uses.
 
 use crate::tokens::Tokens;
-use axum::extract::{Path, Query, State};
+use axum::extract::{Path, State};
 use axum::response::Response;
 use axum::{Extension, Json};
 use regrow_agent::Agent;
 use regrow_api::AgentError;
 use regrow_api::access::RequestContext;
-use regrow_api::mount::{Api, Permission, lines, name, usage};
+use regrow_api::mount::{Api, Permission, Query, lines, name, usage};
 use regrow_api::openapi::{JsonBody, Route};
 use regrow_api::wire::{AuditQuery, CreatedToken, Refusal, TokenLine, TokenRequest};
 use regrow_control::access::Asked;

@@ -11,14 +11,14 @@ use crate::tasks::server_build::docker;
 use crate::wire::builds::BuilderFacts;
 use crate::wire::{AppDetails, Origin};
 use axum::body::{Body, Bytes};
-use axum::extract::{Path, Query, State};
+use axum::extract::{Path, State};
 use axum::http::Method;
 use axum::{Extension, Json};
 use futures_util::TryStreamExt;
 use regrow_agent::api::cluster::{by, command};
 use regrow_api::AgentError;
 use regrow_api::access::RequestContext;
-use regrow_api::mount::{Api, Permission, name, read, usage};
+use regrow_api::mount::{Api, Permission, Query, name, read, usage};
 use regrow_api::wire::Applied;
 use regrow_api::wire::{BODY_BYTES_MAX, Refusal};
 use regrow_control::access::{Access, Asked, Identity};
@@ -151,7 +151,7 @@ pub(super) async fn receive(backend: State<Backend>, Path(app): Path<String>, bo
 pub(super) async fn send(
     backend: State<Backend>,
     Path(app): Path<String>,
-    query: Query<SendQuery>,
+    Query(query): Query<SendQuery>,
     body: Bytes,
 ) -> Result<Body, Refusal> {
     let (blobs, wanted): (_, BTreeSet<Digest>) = (backend.deploys.blobs(&name(&app)?), read(body)?);

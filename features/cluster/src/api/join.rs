@@ -8,12 +8,12 @@ use crate::tokens;
 use crate::wire::{Admission, Hop, JOIN, JoinRequest, unavailable};
 use axum::Json;
 use axum::body::Bytes;
-use axum::extract::{Query, State};
+use axum::extract::State;
 use regrow_agent::json_key::JsonKey;
 use regrow_agent::other_agents::refused;
 use regrow_agent::{expulsion, issued, store_addresses};
 use regrow_api::AgentError;
-use regrow_api::mount::{read, usage};
+use regrow_api::mount::{Query, read, usage};
 use regrow_client::exit::Failure;
 use regrow_client::keys::{
     self, Authority, CA_KEY, CRL, CertificateInfo, CertificateRequest, NODE, Purpose, signing_request,

@@ -4,7 +4,7 @@
 //! display them. A download takes the memory of a few pieces, however large the file is.
 
 use super::Jobs;
-use super::http::{Answered, CallerContext, JobsApi, ParsedQuery, found, parsed, run_id};
+use super::http::{Answered, CallerContext, JobsApi, found, run_id};
 use crate::wire::{ArtefactLine, ArtefactQuery};
 use axum::Json;
 use axum::body::Body;
@@ -16,7 +16,7 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use futures_util::stream;
 use regrow_api::AgentError;
-use regrow_api::mount::not_found;
+use regrow_api::mount::{Query, not_found};
 use regrow_api::openapi::{BYTES, Route, Shape};
 use regrow_api::wire::Refusal;
 use regrow_model::RunId;
@@ -51,9 +51,9 @@ async fn one(
     State(api): State<JobsApi>,
     caller: CallerContext,
     Path(id): Path<String>,
-    query: ParsedQuery<ArtefactQuery>,
+    Query(ArtefactQuery { name }): Query<ArtefactQuery>,
 ) -> Result<Response, Refusal> {
-    let (id, ArtefactQuery { name }) = (run_id(&id)?, parsed(query)?);
+    let id = run_id(&id)?;
     found(&api, &caller, &id).await?;
     let room = api.followers.enter()?;
     let file = all(&*api.jobs, &id).await?.remove(&name).filter(File::is_whole);

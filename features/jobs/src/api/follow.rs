@@ -14,7 +14,7 @@
 //! one blocks only its own task.
 
 use super::Jobs;
-use super::http::{CallerContext, JobsApi, ParsedQuery, found, parsed, run_id};
+use super::http::{CallerContext, JobsApi, found, run_id};
 use crate::wire::{LogPiece, LogQuery, RunStatus};
 use axum::body::{Body, Bytes};
 use axum::extract::{Path, State};
@@ -22,7 +22,7 @@ use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use futures_util::{Stream, StreamExt, stream};
 use regrow_api::AgentError;
-use regrow_api::mount::usage;
+use regrow_api::mount::{Query, usage};
 use regrow_api::openapi::{Route, Shape};
 use regrow_api::wire::{Refusal, RefusalKind};
 use regrow_model::RunId;
@@ -105,9 +105,9 @@ async fn log(
     State(api): State<JobsApi>,
     caller: CallerContext,
     Path(id): Path<String>,
-    query: ParsedQuery<LogQuery>,
+    Query(query): Query<LogQuery>,
 ) -> Result<Response, Refusal> {
-    let (id, query) = (run_id(&id)?, parsed(query)?);
+    let id = run_id(&id)?;
     let after = query.after.map(cursor).transpose()?;
     found(&api, &caller, &id).await?;
     let updates = updates(&api, id, after, query.follow)?;
@@ -130,10 +130,10 @@ async fn events(
     State(api): State<JobsApi>,
     caller: CallerContext,
     Path(id): Path<String>,
-    query: ParsedQuery<EventsQuery>,
+    Query(query): Query<EventsQuery>,
     headers: HeaderMap,
 ) -> Result<Response, Refusal> {
-    let (id, query) = (run_id(&id)?, parsed(query)?);
+    let id = run_id(&id)?;
     let last = headers.get("last-event-id").map(|last| String::from_utf8_lossy(last.as_bytes()).into_owned());
     let after = last.or(query.after).filter(|after| !after.is_empty()).map(cursor).transpose()?;
     found(&api, &caller, &id).await?;

@@ -3,12 +3,11 @@
 use super::follow::{self, Followers};
 use super::{Jobs, allowed, artefacts};
 use crate::wire::{Accepted, Cancelled, RUNS_LISTED_MAX, RetryRequest, RunDetail, RunsQuery, ScheduleLine, Submit};
-use axum::extract::rejection::QueryRejection;
-use axum::extract::{Path, Query, State};
+use axum::extract::{Path, State};
 use axum::{Extension, Json};
 use regrow_agent::Agent;
 use regrow_api::access::RequestContext;
-use regrow_api::mount::{Api, Permission, name, not_found, usage};
+use regrow_api::mount::{Api, Permission, Query, name, not_found, usage};
 use regrow_api::openapi::{JsonBody, Route};
 use regrow_api::wire::Refusal;
 use regrow_control::access::{Access, Asked};
@@ -34,8 +33,6 @@ impl JobsApi {
 }
 
 pub(super) type Answered<T> = Result<Json<T>, Refusal>;
-/// A query, or why it cannot be read.
-pub(super) type ParsedQuery<T> = Result<Query<T>, QueryRejection>;
 /// The caller.
 pub(super) type CallerContext = Extension<RequestContext>;
 
@@ -87,8 +84,7 @@ async fn workers(State(api): State<JobsApi>) -> Answered<Vec<Worker>> {
     Ok(Json(api.jobs.workers().await?))
 }
 
-async fn runs(State(api): State<JobsApi>, caller: CallerContext, query: ParsedQuery<RunsQuery>) -> Answered<Vec<Run>> {
-    let query = parsed(query)?;
+async fn runs(State(api): State<JobsApi>, caller: CallerContext, Query(query): Query<RunsQuery>) -> Answered<Vec<Run>> {
     if !(1..=RUNS_LISTED_MAX).contains(&query.limit) {
         return Err(usage(format!("limit={} is not 1 to {RUNS_LISTED_MAX}", query.limit)));
     }
@@ -137,10 +133,6 @@ pub(super) fn run_id(text: &str) -> Result<RunId, Refusal> {
 
 pub(super) async fn found(api: &JobsApi, caller: &RequestContext, id: &RunId) -> Result<Run, Refusal> {
     allowed::run(&*api.jobs, caller, Access::Read, id).await
-}
-
-pub(super) fn parsed<T>(query: ParsedQuery<T>) -> Result<T, Refusal> {
-    query.map(|Query(query)| query).map_err(|rejection| usage(rejection.body_text()))
 }
 
 /// The caller's name, for people. At an agent without keys it is not known.

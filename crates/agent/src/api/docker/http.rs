@@ -3,13 +3,13 @@
 use super::{Addressee, FindImage, FoundImage, PushedImage};
 use crate::docker::DockerApi;
 use axum::body::{Body, Bytes};
-use axum::extract::{FromRequestParts, Path, Query, State};
+use axum::extract::{FromRequestParts, Path, State};
 use axum::http::Method;
 use axum::http::request::Parts;
 use axum::{Extension, Json};
 use futures_util::StreamExt;
 use regrow_api::access::RequestContext;
-use regrow_api::mount::{Api, Permission, RequestLine, name, read, usage};
+use regrow_api::mount::{Api, Permission, Query, RequestLine, name, read, usage};
 use regrow_api::openapi::DescribeArgument;
 use regrow_api::openapi::JsonBody;
 use regrow_api::wire::Refusal;

@@ -3,11 +3,11 @@
 use super::{MemberList, MembershipError, QueryAnswer};
 use crate::gossip::GossipHandle;
 use axum::Json;
-use axum::extract::{Query, State};
+use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
 use axum::routing::any;
-use regrow_api::mount::{Api, Permission, lines, usage};
+use regrow_api::mount::{Api, Permission, Query, lines, usage};
 use regrow_api::openapi::LINES;
 use regrow_api::openapi::{JsonBody, Route, Shape};
 use regrow_api::wire::members::{

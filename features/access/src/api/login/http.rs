@@ -2,12 +2,12 @@
 
 use super::{LimitedLogins, Proof};
 use crate::wire::{Methods, Session};
-use axum::extract::{Query, State};
+use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::response::Result;
 use axum::{Extension, Json};
 use regrow_api::access::{Credentials, Peer, RequestContext};
-use regrow_api::mount::{Api, FORM_BYTES_MAX, Permission, usage};
+use regrow_api::mount::{Api, FORM_BYTES_MAX, Permission, Query, usage};
 use regrow_api::openapi::{JsonBody, Route};
 use regrow_api::wire::Refusal;
 use regrow_control::access::{Access, Asked, Person};
