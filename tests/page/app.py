@@ -7,6 +7,7 @@ from pathlib import Path
 from chromium import SCRIPT, assert_accessible, assert_no_errors, browser, click, count, enter, inspect, regrow, sees, text, until
 from selenium import webdriver
 from selenium.webdriver.common.by import By
+from selenium.webdriver.common.keys import Keys
 
 TABS = ["", "/logs", "/logs?of=requests", "/releases", "/settings", "/data"]
 
@@ -217,6 +218,11 @@ def mishaps():
     browser.execute_cdp_cmd("Input.insertText", {"text": "echo é$((6 * 8))"})
     type_in_terminal("")
     sees("é48", ".xterm-rows")
+    type_in_terminal("echo $((6 * 10)); echo bytes: $(head -n 1 | wc -c)")
+    sees("60", ".xterm-rows")
+    browser.execute_cdp_cmd("Input.insertText", {"text": "é"})
+    type_in_terminal(Keys.BACKSPACE)
+    sees("bytes: 1", ".xterm-rows")
 
     cut = ["OUTPUT", "-p", "tcp", "--dport", "8500", "-j", "REJECT", "--reject-with", "tcp-reset"]
     subprocess.run(["iptables", "--insert", *cut], check=True)

@@ -10,7 +10,7 @@ use regrow_model::observed::WorldError;
 use regrow_model::process::Process;
 use regrow_model::terminal::{Control, TerminalSize};
 use rustix::pty::{self, OpenptFlags};
-use rustix::termios::{Winsize, tcsetwinsize};
+use rustix::termios::{InputModes, OptionalActions, Winsize, tcgetattr, tcsetattr, tcsetwinsize};
 use std::io;
 use std::os::fd::OwnedFd;
 use tokio::io::AsyncReadExt;
@@ -58,11 +58,19 @@ fn terminal(command: &mut Command, size: TerminalSize) -> io::Result<(Sender, St
     pty::unlockpt(&master)?;
     resize(&master, size)?;
     let slave = pty::ioctl_tiocgptpeer(&master, flags)?;
+    expect_utf8(&slave)?;
     command.stdin(slave.try_clone()?).stdout(slave.try_clone()?).stderr(slave);
     rustix::io::ioctl_fionbio(&master, true)?;
     let input = Sender::from_owned_fd_unchecked(master.try_clone()?)?;
     let output = Receiver::from_owned_fd_unchecked(master.try_clone()?)?;
     Ok((input, Streams { output, errors: None, terminal: Some(master) }))
+}
+
+/// Otherwise Backspace erases only the last byte of a character.
+fn expect_utf8(terminal: &OwnedFd) -> io::Result<()> {
+    let mut modes = tcgetattr(terminal)?;
+    modes.input_modes |= InputModes::IUTF8;
+    Ok(tcsetattr(terminal, OptionalActions::Now, &modes)?)
 }
 
 fn resize(terminal: &OwnedFd, TerminalSize { rows, columns }: TerminalSize) -> io::Result<()> {
