@@ -239,6 +239,54 @@ def mishaps():
     assert_no_errors()
 
 
+def outdated_plans():
+    """The apps are shop and blog."""
+    for verb, title in [("rollback", "Roll back shop"), ("remove", "Remove shop")]:
+        visit(f"/ui/app/shop/change?do={verb}")
+        sees(title, "form.confirm")
+        regrow("env", "set", "--app", "shop", f"GREETING={verb}")
+        click(title)
+        sees("the plan is outdated")
+        assert is_settled() and site() == f"one {verb}"
+
+    regrow("app", "rename", "store", "--app", "shop")
+    visit("/ui/app/store/change?do=scale&group=web&size=1")
+    sees("Scale web to 1", "form.confirm")
+    regrow("app", "rename", "shop", "--app", "store")
+    regrow("app", "rename", "store", "--app", "blog")
+    click("Scale web to 1")
+    until("the app of the plan is scaled", lambda: "apps/shop/scale" in regrow("audit"))
+
+
+def long_log():
+    """It adds the group worker to the app in ./shop."""
+
+    def write_lines(mark, number):
+        site(f"/broken-{mark}?[1-{number}]")
+        sees(f"/broken-{mark}?{number}\n", "#log")
+
+    def top_line():
+        script = """const box = log.getBoundingClientRect();
+                    return document.caretPositionFromPoint(box.left + 40, box.top + 20).offsetNode.textContent"""
+        return browser.execute_script(script)
+
+    visit("/ui/app/shop/logs")
+    sees("started", "#log")
+    spec = Path("shop/regrow.yaml")
+    spec.write_text(spec.read_text().replace("groups: {", "groups: {worker: {command: [sh, -c, 'echo waiting; exec sleep 9999']}, "))
+    regrow("deploy", "-C", "shop")
+    sees("shop-worker-0 | waiting", "#log")
+
+    for burst in range(5):
+        write_lines(burst, 420)
+    browser.execute_script("log.scrollTop = log.scrollHeight / 2")
+    read_line = top_line()
+    assert "/broken-2?" in read_line, read_line
+    write_lines("more", 100)
+    assert top_line() == read_line
+    assert_no_errors()
+
+
 def every_page():
     """`sys.argv[3]` names the cluster's state. The further arguments are the pages beside those of every cluster."""
     state = sys.argv[3]
@@ -264,4 +312,13 @@ def every_page():
 
 browser.get(sys.argv[2])
 until("the page", lambda: "/ui/open" not in browser.current_url)
-{"everyday": everyday, "viewer": viewer, "databases": databases, "mishaps": mishaps, "every-page": every_page}[sys.argv[1]]()
+SCENES = {
+    "everyday": everyday,
+    "viewer": viewer,
+    "databases": databases,
+    "mishaps": mishaps,
+    "outdated-plans": outdated_plans,
+    "long-log": long_log,
+    "every-page": every_page,
+}
+SCENES[sys.argv[1]]()

@@ -32,6 +32,12 @@ mod long {
     }
 
     #[test]
+    fn open_pages_follow_the_changes_of_others() {
+        needs!(ONE_NODE);
+        run("page/open_pages.sh", 1, &["restic"], &[]);
+    }
+
+    #[test]
     fn builds_and_databases_through_ssh() {
         needs!(
             BROWSER,

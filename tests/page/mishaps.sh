@@ -24,8 +24,7 @@ stop TERM ui
 
 echo '--- a plan during a rollout'
 regrow env set --app shop FIRST=1 &>first.log &
-soon has 'set FIRST' regrow events --last 20
-soon has 'rolling out' regrow events --last 5
+soon has 'set FIRST.*rolling out' all_events
 lacks removed regrow env set --app shop SECOND=2
 wait $!
 

@@ -57,6 +57,9 @@ enum Update<'a> {
     /// Its number in the page, and its HTML.
     Section(usize, &'a str),
     Lines(VecDeque<String>),
+    /// The output is followed anew, so the lines after this replace those before it.
+    #[serde(rename = "new_log")]
+    NewLog {},
 }
 
 struct Follower {
@@ -102,7 +105,11 @@ impl Follower {
             events.extend(changed.map(|(_, section)| section.clone()));
         }
         events.extend((!lines.is_empty()).then(|| event(&Update::Lines(lines))));
-        if let (None, Some(source)) = (before, &rendered.log) {
+        // A release can add a group or a route to the source.
+        if let Some(source) = &rendered.log
+            && before.is_none_or(|before| before.log != rendered.log)
+        {
+            events.push(event(&Update::NewLog {}));
             let caller = self.viewer.context.caller().clone();
             self.output = Some(crate::output::follow(self.pages.clone(), caller, source.clone()));
         }
@@ -111,7 +118,9 @@ impl Follower {
 
     /// Waits for a second, and returns the output of that time.
     async fn lines(&mut self) -> VecDeque<String> {
-        let (end, mut lines, mut skipped) = (Instant::now() + EVERY, VecDeque::new(), 0);
+        let end = Instant::now() + EVERY;
+        let mut lines = VecDeque::new();
+        let mut has_skipped = false;
         while let Some(output) = self.output.as_mut().filter(|_| Instant::now() < end)
             && let Ok(Some(line)) = timeout_at(end, output.recv()).await
         {
@@ -119,11 +128,12 @@ impl Follower {
             lines.push_back(cut.unwrap_or(line));
             if lines.len() > LINES_MAX {
                 lines.pop_front();
-                skipped += 1;
+                has_skipped = true;
             }
         }
-        if skipped > 0 {
-            lines.push_front(format!("regrow: {skipped} lines are left out here; the command line shows all"));
+        // Their number is not known, because a search leaves out lines too.
+        if has_skipped {
+            lines.push_front("regrow: lines are left out here; the command line shows all".to_owned());
         }
         sleep_until(end).await;
         lines

@@ -45,7 +45,7 @@ use std::sync::Arc;
 use viewer::Viewer;
 
 /// Whose output a page follows.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LogSource {
     /// Instances.
     Instances(OutputOf),

@@ -27,7 +27,7 @@ use summary::Summary;
 const BYTES_MAX: usize = 16 << 20;
 
 /// The figures that a search computes from all its matches.
-#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Grouping {
     /// The field whose values get a row each. Default: one row for all lines.

@@ -174,11 +174,17 @@ impl Buttons<'_> {
         } }
     }
 
+    /// The address that confirms the plan which the viewer is looking at.
+    pub(super) fn confirmation_url(self) -> String {
+        format!("{}?{}", self.path(), self.viewer.uri.query().unwrap_or_default())
+    }
+
     fn url(self, verb: Verb, given: Given<'_>) -> String {
         url(&self.path(), [("do", verb.button().key)].into_iter().chain(given.iter().copied()))
     }
 
+    /// It has the app's first name, because the shown one may belong to another app by the time of the click.
     fn path(self) -> String {
-        format!("{PATH}{}/change", self.app.status.shown_name())
+        format!("{PATH}{}/change", self.app.status.name)
     }
 }

@@ -6,7 +6,7 @@ use regrow_api::mount::{name, not_found, usage};
 use regrow_api::wire::Refusal;
 use regrow_app::wire::{NewChange, Pause};
 use regrow_client::confirm::entered_value;
-use regrow_control::features::app::{Operation, Request};
+use regrow_control::features::app::{DeployDetails, Operation, Request};
 use regrow_control::features::canary;
 use regrow_control::reconcile::Command;
 use regrow_model::{Domain, Kind};
@@ -98,6 +98,8 @@ fn roll_back(request: ChangeRequest<'_>) -> Change {
     let title = format!("Roll back {}", request.app.status.shown_name());
     let mut change = Change::new(title, effect, &["rollback"], Order::RollBack(release.clone()));
     change.command.extend(release);
+    // It would also undo the variables of a later release, which its plan does not list.
+    change.basis = newest_release(request.app);
     change
 }
 
@@ -113,10 +115,13 @@ fn of_deploy(request: ChangeRequest<'_>, verb: &str, effect: &str, asked: Reques
 }
 
 fn of_newest_release(request: ChangeRequest<'_>, verb: &str, effect: &str, asked: Request) -> Change {
-    let app = request.app;
+    Change { basis: newest_release(request.app), ..of_deploy(request, verb, effect, asked) }
+}
+
+/// Its id, as a [`Change::basis`].
+fn newest_release(app: &DeployDetails) -> String {
     let release = app.rollout.as_ref().or(app.commits.first().map(|newest| &newest.info.id));
-    let basis = release.map(ToString::to_string).unwrap_or_default();
-    Change { basis, ..of_deploy(request, verb, effect, asked) }
+    release.map(ToString::to_string).unwrap_or_default()
 }
 
 fn set_variable(request: ChangeRequest<'_>) -> Result<Change, Refusal> {
@@ -160,12 +165,10 @@ fn remove(request: ChangeRequest<'_>) -> Change {
         "This stops and removes {objects}. The data stays on the nodes. The variables go too, unless the app leaves data."
     );
     let check = Some(Command::Deploy(app.status.name.clone(), Box::new(Request::Remove)));
-    Change::new(
-        format!("Remove {}", app.status.shown_name()),
-        effect,
-        &["app", "rm"],
-        Order::Post { body: json!({}), check },
-    )
+    let title = format!("Remove {}", app.status.shown_name());
+    let change = Change::new(title, effect, &["app", "rm"], Order::Post { body: json!({}), check });
+    // A later release may have more objects, or be that of a new app with this name.
+    Change { basis: newest_release(app), ..change }
 }
 
 fn shell(request: ChangeRequest<'_>) -> Result<Change, Refusal> {

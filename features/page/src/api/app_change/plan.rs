@@ -1,6 +1,6 @@
 //! The page with the plan of a change, and the form that confirms it.
 
-use super::{BASIS_FIELD, Change, ChangeRequest, Order, SECRET_FIELD};
+use super::{BASIS_FIELD, Buttons, Change, ChangeRequest, Order, SECRET_FIELD};
 use crate::api::layout::Content;
 use crate::api::widgets::{card, clock, sentence};
 use maud::{Markup, html};
@@ -17,6 +17,7 @@ pub(super) async fn page(request: ChangeRequest<'_>, mut change: Change) -> Resu
     let details = details(request, &mut change).await?;
     let Change { title, effect, command, secret, pinned, basis, .. } = &change;
     let app = request.app.status.shown_name();
+    let action = Buttons { viewer: request.viewer, app: request.app }.confirmation_url();
     let plan = html! { div.padded {
         p { (sentence(effect)) }
         (details)
@@ -26,7 +27,7 @@ pub(super) async fn page(request: ChangeRequest<'_>, mut change: Change) -> Resu
             // Those of `regrow deploy` have the app as their argument.
             @if command[0] != "deploy" { " --app " (app) }
         }
-        form.confirm method="post" data-download[matches!(change.order, Order::Download(..))] {
+        form.confirm action=(action) method="post" data-download[matches!(change.order, Order::Download(..))] {
             input type="hidden" name="csrf" value=(request.viewer.form_token());
             input type="hidden" name=(BASIS_FIELD) value=(basis);
             @for (name, value) in pinned { input type="hidden" name=(name) value=(value); }

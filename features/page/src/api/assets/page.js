@@ -15,7 +15,7 @@ const skew = Date.now() - Number(document.body.dataset.now);
 const pending = new Map();
 const shown = new Map();
 let source;
-// The lines of a new connection, while somebody reads further up in those of the old one.
+// The lines of a restarted log, while somebody reads further up in the old ones.
 let heldLines = null;
 let heard = Date.now();
 let tried = 0;
@@ -79,7 +79,7 @@ function isAtEndOfLog() {
   return log.scrollHeight - log.scrollTop - log.clientHeight < 40;
 }
 
-// Each connection sends the latest lines again.
+// The agent sends the latest lines again to each connection, and when the log gets another source.
 function restartLog(lines) {
   heldLines = lines;
   if (!isAtEndOfLog()) return;
@@ -95,8 +95,16 @@ function addLines(lines) {
   }
   const follows = isAtEndOfLog();
   log.append(...lines.map((line) => `${line}\n`));
-  while (log.childNodes.length > LOG_LINES_MAX) log.firstChild.remove();
+  removeOldestLines();
   if (follows) log.scrollTop = log.scrollHeight;
+}
+
+// The line that somebody reads stays in its place. The browsers' own scroll anchoring does not always ensure that.
+function removeOldestLines() {
+  if (log.childNodes.length <= LOG_LINES_MAX) return;
+  const distanceToEnd = log.scrollHeight - log.scrollTop;
+  while (log.childNodes.length > LOG_LINES_MAX) log.firstChild.remove();
+  log.scrollTop = log.scrollHeight - distanceToEnd;
 }
 
 function reload() {
@@ -110,7 +118,6 @@ function connect() {
   if (document.hidden) return;
   tried = Date.now();
   source = new EventSource(location.href);
-  source.onopen = () => log && restartLog([]);
   source.onmessage = ({ data }) => {
     const update = JSON.parse(data);
     heard = Date.now();
@@ -118,6 +125,7 @@ function connect() {
     if (update.shape && update.shape !== shape) return reload();
     if (update.section) pending.set(...update.section);
     if (update.lines) addLines(update.lines);
+    if (update.new_log) restartLog([]);
     showPending();
   };
   source.onerror = async () => {
