@@ -92,6 +92,21 @@ fn a_variable_of_the_app_comes_first_and_the_status_says_so() {
 }
 
 #[test]
+fn the_summary_says_when_replicas_are_not_connected() {
+    let mut shop = Shop::with_data(3);
+    shop.push_web("command: [v1]", "db: postgres");
+    let mut summary_with = |replicas: &[&str]| {
+        let lag_bytes = replicas.iter().map(|replica| (id(replica), 0)).collect();
+        let report = DatabaseReport { lag_bytes, ..DatabaseReport::default() };
+        shop.record(Request::Observe { version: Some(16), report });
+        shop.database().summary()
+    };
+    assert_eq!(summary_with(&["shop-db-1", "shop-db-2"]), "postgres 16; primary shop-db-0; lag 0 B");
+    assert_eq!(summary_with(&["shop-db-1"]), "postgres 16; primary shop-db-0; lag 0 B; 1 of 2 replicas connected");
+    assert_eq!(summary_with(&[]), "postgres 16; primary shop-db-0; 0 of 2 replicas connected");
+}
+
+#[test]
 fn a_database_grows_with_its_cluster_at_the_next_release() {
     let mut shop = Shop::with_data(1);
     shop.push_web("command: [v1]", "db: postgres");

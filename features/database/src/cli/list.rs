@@ -38,7 +38,7 @@ impl List {
 
 fn described(database: &DatabaseStatus, now: Time) -> String {
     let instances = counted(database.size as usize, "instance");
-    let variable = database.variable.as_ref().map(|variable| format!("; the app has it as {variable}"));
+    let variable = database.variable.as_ref().map(|variable| format!("; its variable is {variable}"));
     let mut details = vec![format!("{instances}{}", variable.unwrap_or_default())];
     details.extend(database.backup_summary(now));
     details.extend(database.report.problems.values().map(|problem| format!("problem: {}", plain(problem))));

@@ -59,6 +59,7 @@ impl DatabaseStatus {
         let mut parts = vec![format!("{}{version}{bytes}", self.engine)];
         parts.push(self.primary.as_ref().map_or("no primary".to_owned(), |primary| format!("primary {primary}")));
         parts.extend(self.lag_bytes().map(|lag| format!("lag {}", size(lag))));
+        parts.extend(self.replica_shortage());
         if self.primary_changes > 0 {
             parts.push(format!("{} of the primary", counted(self.primary_changes as usize, "change")));
         }
@@ -79,6 +80,14 @@ impl DatabaseStatus {
     /// That of the slowest replica.
     pub fn lag_bytes(&self) -> Option<u64> {
         self.report.lag_bytes.values().copied().max()
+    }
+
+    /// As `1 of 2 replicas connected`; `None`: all are, or there is no primary to connect to.
+    fn replica_shortage(&self) -> Option<String> {
+        let wanted = self.size.saturating_sub(1) as usize;
+        let connected = self.report.lag_bytes.len();
+        let is_short = self.primary.is_some() && connected < wanted;
+        is_short.then(|| format!("{connected} of {} connected", counted(wanted, "replica")))
     }
 
     fn of(app: App<'_>, name: &Name, database: &AppDatabase) -> DatabaseStatus {

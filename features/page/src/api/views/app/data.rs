@@ -44,7 +44,7 @@ fn database(AppSources { buttons, .. }: AppSources<'_>, database: &DatabaseStatu
         h3 { span.sign { (tone.sign()) } (database.name) }
         ul.facts {
             li { (database.summary()) }
-            li { (counted(database.size as usize, "instance")) @if let Some(variable) = &database.variable { "; the app has it as " code { (variable) } } }
+            li { (counted(database.size as usize, "instance")) @if let Some(variable) = &database.variable { "; its variable is " code { (variable) } } }
             @if let Some((newest, oldest)) = report.newest_backup.zip(report.oldest_backup) {
                 li { "last backup " (age(newest)) " ago; restorable since " (clock(oldest)) }
             }
