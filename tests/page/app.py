@@ -241,13 +241,22 @@ def mishaps():
 
 def outdated_plans():
     """The apps are shop and blog."""
-    for verb, title in [("rollback", "Roll back shop"), ("remove", "Remove shop")]:
-        visit(f"/ui/app/shop/change?do={verb}")
-        sees(title, "form.confirm")
-        regrow("env", "set", "--app", "shop", f"GREETING={verb}")
+    plans = {
+        "/ui/app/shop/change?do=rollback": "Roll back shop",
+        "/ui/app/shop/change?do=remove": "Remove shop",
+        "/ui/change?do=back&name=shop": "Roll back shop",
+    }
+    for number, (path, title) in enumerate(plans.items()):
+        visit(path)
+        sees(title, "button.primary")
+        regrow("env", "set", "--app", "shop", f"GREETING={number}")
         click(title)
         sees("the plan is outdated")
-        assert is_settled() and site() == f"one {verb}"
+        assert is_settled() and site() == f"one {number}"
+    visit("/ui/change?do=back&name=shop")
+    click("Roll back shop")
+    until("a current plan is carried out", lambda: site() == "one 1")
+    assert is_settled()
 
     regrow("app", "rename", "store", "--app", "shop")
     visit("/ui/app/store/change?do=scale&group=web&size=1")

@@ -1,9 +1,9 @@
 //! Buttons: `GET /ui/change?do=…` shows the plan and the command that does the same, and a `POST` carries it out.
 
-use super::Pages;
 use super::layout::{self, Content};
 use super::viewer::{Fields, Viewer};
 use super::widgets::{self, card, link, url};
+use super::{Pages, basis};
 use axum::body::Bytes;
 use axum::extract::State;
 use axum::response::{IntoResponse, Redirect, Response};
@@ -146,7 +146,7 @@ pub(super) async fn plan(pages: State<Arc<Pages>>, viewer: Viewer) -> Response {
 
 pub(super) async fn carry_out(pages: State<Arc<Pages>>, viewer: Viewer, body: Bytes) -> Response {
     let target = Target::Named(format!("/ui/change {:.32} {:.128}", viewer.query.get("do"), viewer.query.get("name")));
-    let done = match viewer.check_form(&Fields::parse(&body)).and_then(|()| Change::read(&viewer)) {
+    let done = match Change::confirmed(&pages, &viewer, &Fields::parse(&body)).await {
         Ok(change) => change.carry_out(&pages, &viewer).await.map_err(|why| (Outcome::Failed(why.error.clone()), why)),
         Err(why) => Err((Outcome::Refused(why.error.clone()), why)),
     };
@@ -209,6 +209,27 @@ impl Change {
         Ok(Change { button, words, order })
     }
 
+    /// The change that a submitted form confirms.
+    async fn confirmed(pages: &Pages, viewer: &Viewer, form: &Fields) -> Result<Change, Refusal> {
+        viewer.check_form(form)?;
+        let change = Change::read(viewer)?;
+        // The forms of release 0.2.0 have no basis.
+        if let Some(planned) = form.given(basis::FIELD) {
+            basis::check(&planned, &change.basis(pages).await?.unwrap_or_default())?;
+        }
+        Ok(change)
+    }
+
+    /// `None`: its effect does not depend on the newest release of an app.
+    async fn basis(&self, pages: &Pages) -> Result<Option<String>, Refusal> {
+        let Order::Deploy(name, app::Request::Back(_) | app::Request::Retry | app::Request::Canaries(_)) = &self.order
+        else {
+            return Ok(None);
+        };
+        let snapshot = pages.dashboard.snapshot().await?;
+        Ok(snapshot.apps.iter().find(|app| app.status.name == *name).map(basis::newest_release))
+    }
+
     fn object(&self) -> Option<&String> {
         self.words.first().filter(|_| self.button.kind != Kind::Cluster)
     }
@@ -227,6 +248,7 @@ impl Change {
             Order::Command(Command::Scale(group, size)) => format!("Scale {group} to {size}"),
             _ => format!("{} {}", self.button.label, self.object().map_or("", String::as_str)),
         };
+        let basis = self.basis(pages).await?;
         let steps = self.steps(pages, viewer).await?;
         let plan = html! {
             div.padded {
@@ -239,6 +261,7 @@ impl Change {
                 pre tabindex="0" { "regrow " (self.button.command) @for word in &self.words { " " (shell::word(word)) } }
                 form.buttons method="post" {
                     input type="hidden" name="csrf" value=(viewer.form_token());
+                    @if let Some(basis) = basis { input type="hidden" name=(basis::FIELD) value=(basis); }
                     button.primary { (title) }
                     a.button href=(self.page()) { "Back" }
                 }

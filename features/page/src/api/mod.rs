@@ -12,6 +12,7 @@
 
 mod app_change;
 mod axis;
+mod basis;
 mod change;
 mod chart;
 mod layout;

@@ -14,12 +14,11 @@ use super::layout::{self, Content};
 use super::viewer::{Fields, Viewer};
 use super::views::app::{self, Tab};
 use super::widgets::{card, rows_under};
-use super::{Pages, terminal};
+use super::{Pages, basis, terminal};
 use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::html;
-use regrow_api::AgentError;
 use regrow_api::access::Refused;
 use regrow_api::mount::not_found;
 use regrow_api::wire::Refusal;
@@ -34,8 +33,6 @@ use std::sync::Arc;
 
 /// The field of a plan's form that has the secret.
 const SECRET_FIELD: &str = "value";
-/// The field of a plan's form that has [`Change::basis`].
-const BASIS_FIELD: &str = "basis";
 
 /// A change, read from a URL and a form.
 struct Change {
@@ -157,10 +154,7 @@ impl<'a> ChangeRequest<'a> {
 
     async fn carry_out(self, change: Change) -> Result<Response, Refusal> {
         let ChangeRequest { pages, viewer, app, verb, fields } = self;
-        if fields.get(BASIS_FIELD) != change.basis {
-            let why = "nothing was changed: the plan is outdated. Go back, and load it again";
-            return Err(AgentError::Refused(why.to_owned()).into());
-        }
+        basis::check(fields.get(basis::FIELD), &change.basis)?;
         let route = &self.route();
         let _: IgnoredAny = match change.order {
             Order::Amend(change) => self.post(route, &change).await?,

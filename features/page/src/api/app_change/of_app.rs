@@ -1,12 +1,13 @@
 //! Reads the changes of an app's instances, releases and settings.
 
 use super::{Change, ChangeRequest, Order, SECRET_FIELD, Verb};
+use crate::api::basis::newest_release;
 use crate::api::terminal::{Attendance, NewCommand};
 use regrow_api::mount::{name, not_found, usage};
 use regrow_api::wire::Refusal;
 use regrow_app::wire::{NewChange, Pause};
 use regrow_client::confirm::entered_value;
-use regrow_control::features::app::{DeployDetails, Operation, Request};
+use regrow_control::features::app::{Operation, Request};
 use regrow_control::features::canary;
 use regrow_control::reconcile::Command;
 use regrow_model::{Domain, Kind};
@@ -116,12 +117,6 @@ fn of_deploy(request: ChangeRequest<'_>, verb: &str, effect: &str, asked: Reques
 
 fn of_newest_release(request: ChangeRequest<'_>, verb: &str, effect: &str, asked: Request) -> Change {
     Change { basis: newest_release(request.app), ..of_deploy(request, verb, effect, asked) }
-}
-
-/// Its id, as a [`Change::basis`].
-fn newest_release(app: &DeployDetails) -> String {
-    let release = app.rollout.as_ref().or(app.commits.first().map(|newest| &newest.info.id));
-    release.map(ToString::to_string).unwrap_or_default()
 }
 
 fn set_variable(request: ChangeRequest<'_>) -> Result<Change, Refusal> {

@@ -1,6 +1,7 @@
 //! The page with the plan of a change, and the form that confirms it.
 
-use super::{BASIS_FIELD, Buttons, Change, ChangeRequest, Order, SECRET_FIELD};
+use super::{Buttons, Change, ChangeRequest, Order, SECRET_FIELD};
+use crate::api::basis;
 use crate::api::layout::Content;
 use crate::api::widgets::{card, clock, sentence};
 use maud::{Markup, html};
@@ -29,7 +30,7 @@ pub(super) async fn page(request: ChangeRequest<'_>, mut change: Change) -> Resu
         }
         form.confirm action=(action) method="post" data-download[matches!(change.order, Order::Download(..))] {
             input type="hidden" name="csrf" value=(request.viewer.form_token());
-            input type="hidden" name=(BASIS_FIELD) value=(basis);
+            input type="hidden" name=(basis::FIELD) value=(basis);
             @for (name, value) in pinned { input type="hidden" name=(name) value=(value); }
             @if let Some(label) = secret {
                 label { (label) textarea name=(SECRET_FIELD) rows="3" autocomplete="off" autocapitalize="none" spellcheck="false" required autofocus {} }
