@@ -259,8 +259,8 @@ def outdated_plans():
     assert is_settled()
 
     regrow("app", "rename", "store", "--app", "shop")
-    visit("/ui/app/store/change?do=scale&group=web&size=1")
-    sees("Scale web to 1", "form.confirm")
+    # The page's view of the cluster can be a moment behind the command.
+    until("the page knows the new name", lambda: visit("/ui/app/store/change?do=scale&group=web&size=1") or count("form.confirm"))
     regrow("app", "rename", "shop", "--app", "store")
     regrow("app", "rename", "store", "--app", "blog")
     click("Scale web to 1")
