@@ -29,6 +29,8 @@ mod watch;
 
 use std::sync::Arc;
 
+use bytes::Bytes;
+
 pub use self::membership::ListedMember;
 pub use self::survey::{Member, MemberStatus};
 use self::{
@@ -95,8 +97,12 @@ impl Remote {
 
     /// Where the store is, linearizable; the member asked is that far itself afterwards.
     async fn now(&self) -> Result<Revision> {
-        // Any key will do: the header is what is asked for.
-        let request = RangeRequest { count_only: true, ..RangeRequest::key("\0") };
+        self.now_by("\0".into()).await
+    }
+
+    /// The same by a key that the caller may read. Only the header of the answer is used.
+    async fn now_by(&self, key: Bytes) -> Result<Revision> {
+        let request = RangeRequest { count_only: true, ..RangeRequest::key(key) };
         Ok(self.read(request).await?.revision)
     }
 

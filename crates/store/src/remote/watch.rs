@@ -40,9 +40,9 @@ const REQUESTS_MAX: usize = 2;
 
 /// Begins a watch, behind a linearizable read: a member that lags behind must not tell old events as new ones.
 pub(super) async fn watch(remote: &Remote, request: WatchRequest) -> Result<Watch> {
-    let now = remote.now().await?;
-    let next = if request.start_revision.0 <= 0 { now.next() } else { request.start_revision };
     let key = if request.key.is_empty() { "\0".into() } else { request.key.clone() };
+    let now = remote.now_by(key.clone()).await?;
+    let next = if request.start_revision.0 <= 0 { now.next() } else { request.start_revision };
     let request = WatchRequest { key, ..request };
     let (remote, live, seen) = (remote.clone(), None, None);
     let mut source = RemoteWatch { remote, request, next, seen, live, asked: false, failures: 0, lost: false };
@@ -152,7 +152,7 @@ impl RemoteWatch {
     /// on at the same revision would then leave out all that it has done since the copy. Then where it is now.
     async fn has_gone_back(&self) -> Result<Option<Revision>> {
         let last = Revision(self.next.0 - 1);
-        let anything = RangeRequest { count_only: true, revision: last, ..RangeRequest::key("\0") };
+        let anything = RangeRequest { count_only: true, revision: last, ..RangeRequest::key(self.request.key.clone()) };
         match self.remote.range(anything).await {
             Ok(_) | Err(Error::Compacted { .. }) => {}
             Err(Error::FutureRevision { current, .. }) => return Ok(Some(current)),
