@@ -71,13 +71,16 @@ pub async fn secure<S: AsyncRead + AsyncWrite + Unpin>(
     TlsConnector::from(config(tls).await?).connect(name, stream).await.map_err(|error| error.to_string())
 }
 
+/// The settings of a client that accepts any certificate.
+pub fn unverified() -> ClientConfig {
+    tls::client().dangerous().with_custom_certificate_verifier(Arc::new(Verifier::Any)).with_no_client_auth()
+}
+
 pub(crate) async fn config(tls: Tls) -> Result<Arc<ClientConfig>, String> {
     let mut config = match tls.trust {
         Trust::System => verifying(None, tls.identity).await?,
         Trust::File(ca) => verifying(Some(ca), tls.identity).await?,
-        Trust::Any => Arc::new(
-            tls::client().dangerous().with_custom_certificate_verifier(Arc::new(Verifier::Any)).with_no_client_auth(),
-        ),
+        Trust::Any => Arc::new(unverified()),
     };
     if let Some(protocol) = tls.alpn {
         Arc::make_mut(&mut config).alpn_protocols = vec![protocol.into()];

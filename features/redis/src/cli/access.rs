@@ -49,6 +49,9 @@ pub(super) struct Access {
     /// Name in the servers' certificates, if it differs from the host in the address
     #[arg(long, value_name = "NAME", env = "REGROW_REDIS_SNI", help_heading = SERVERS)]
     sni: Option<String>,
+    /// Accept any certificate, as the servers of Heroku need it. Somebody on the way could then read the password
+    #[arg(long, conflicts_with_all = ["cacert", "cert"], help_heading = SERVERS)]
+    insecure: bool,
     /// Seconds to wait for a server's reply
     #[arg(long, value_name = "SECONDS", default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..=3600), help_heading = SERVERS)]
     timeout: u64,
@@ -280,7 +283,12 @@ impl Access {
     /// Connection settings, unless a URL specifies them. `tls`: whether a URL asks for TLS.
     pub(super) fn dialer(&self, tls: bool) -> Result<Dialer, Failure> {
         let shown = self.cert.as_deref().zip(self.key.as_deref());
-        let tls = (tls || self.tls).then(|| super::tls::client(self.cacert.as_deref(), shown, self.sni.as_deref()));
+        let tls = (tls || self.tls).then(|| {
+            if self.insecure {
+                return Ok(Tls::new(regrow_http::tls::unverified(), None));
+            }
+            super::tls::client(self.cacert.as_deref(), shown, self.sni.as_deref())
+        });
         Ok(Dialer {
             credentials: Credentials { user: self.user.clone(), password: self.password.clone().map(Secret::new) },
             timeout: Duration::from_secs(self.timeout),
