@@ -21,7 +21,7 @@ from proc import memory_mb
 from trial import Figures
 
 TITLE = "PostgreSQL"
-POSTGRES = EXTRAS / "postgres-17/bin"
+POSTGRES = EXTRAS / "postgres-18/bin"
 PATRONI = EXTRAS / "patroni/bin"
 # It has the store, the proxy and the clients.
 CLIENT = 1

@@ -24,7 +24,7 @@ destroy 2 3
 mv nas copy
 
 with_restic 4
-restore=(regrow cluster restore --from "$PWD/copy" n3=root@10.77.0.4)
+restore=(regrow cluster restore --yes --from "$PWD/copy" n3=root@10.77.0.4)
 is_bare() { is '' find m4 -name ca.pem -o -name master.key -o -name agent.yaml; }
 
 echo '--- mistakes change nothing'
@@ -107,7 +107,7 @@ with_restic 5
 cp -a copy drill
 has 'still runs on n3.*for a drill, copy the target' exits 3 regrow cluster restore --from "$PWD/copy" root@10.77.0.5
 has 'add `--cluster NAME`' exits 3 regrow cluster restore --from "$PWD/drill" root@10.77.0.5
-REGROW_RECOVERY_KEY=$key has 'this is a drill' regrow cluster restore --from "$PWD/drill" --cluster drill root@10.77.0.5
+REGROW_RECOVERY_KEY=$key has 'this is a drill' regrow cluster restore --yes --from "$PWD/drill" --cluster drill root@10.77.0.5
 has 'prod +\*' regrow context ls
 has 'drill' exits 3 regrow --context drill apply
 REGROW_CONTEXT=drill is first note blog 'cat notes/blog'

@@ -77,10 +77,10 @@ has 'PostgreSQL cannot load its dump.*violates check constraint' exits 1 backup 
 has 'cannot load its dump' exits 1 backup restore --group pg --yes
 is 1 pg 'select id from checked'
 
-echo '--- without a dump, the files are copied, and that is a failure'
+echo '--- without a dump, there is no backup'
 inside user 'mkdir /var/lib/mysql/hidden'
 keep_writing user 'mariadb -u shop -pmy-password shop' "$transfer"
 has 'dump of MySQL has failed.*shop may not read all databases' exits 1 backup now --group user
-has 'files of a running database' backup ls --group user
-has 'running MySQL, which may not start from them; `--backup' backup restore --group user --dry-run
+is 1 jq '.backups | length' <(backup ls --group user --json)
+has degraded exits '0|1' regrow status
 lacks '(pg|my|root)-password' sh -c 'regrow backup ls --json; regrow events --json'

@@ -99,7 +99,7 @@ cp m2/var/lib/regrow/keys/node.* old
 rent 5 6 7
 start_docker 5 6 7
 export AWS_ENDPOINT_URL=http://10.77.0.1:8333 AWS_DEFAULT_REGION=us-east-1 AWS_ACCESS_KEY_ID=regrow AWS_SECRET_ACCESS_KEY=$secret
-restore=(regrow cluster restore --from s3://backups/prod --mirror http://10.77.0.1:8000 root@10.77.0.{5,6,7})
+restore=(regrow cluster restore --yes --from s3://backups/prod --mirror http://10.77.0.1:8000 root@10.77.0.{5,6,7})
 has 'still runs on n2, n3, n4, so nothing was restored' exits 3 "${restore[@]}"
 
 echo '--- all is destroyed, also the laptop'

@@ -16,7 +16,7 @@ regrow backup now
 destroy 2 3
 
 with_restic 4 5
-has 'n3 .*joins as a worker.*is restored on 2 nodes' regrow cluster restore --from "$PWD/nas" root@10.77.0.4 root@10.77.0.5
+has 'n3 .*joins as a worker.*is restored on 2 nodes' regrow cluster restore --yes --from "$PWD/nas" root@10.77.0.4 root@10.77.0.5
 is first note shop 'cat notes/shop'
 is '' find m5 -name master.key
 has "shop-web-0 is made.*on $PWD/nas" regrow backup now

@@ -19,14 +19,22 @@ mod long {
 
     #[test]
     fn one_command_brings_back_the_app_of_a_lost_node() {
-        needs!(SHOP, Installed("restic-channel"));
-        run("backups/lost_node.sh", 3, &[], &[("CHANNEL", installed("restic-channel").as_os_str())]);
+        needs!(SHOP, Installed("database-channel"));
+        run("backups/lost_node.sh", 3, &[], &[("CHANNEL", installed("database-channel").as_os_str())]);
     }
 
     #[test]
     fn one_command_brings_back_a_lost_cluster() {
-        needs!(SHOP, SSHD, PRIVATE, DOCKER, Package("postgresql"), Installed("restic-channel"), Installed("seaweedfs"));
-        let channel = installed("restic-channel");
+        needs!(
+            SHOP,
+            SSHD,
+            PRIVATE,
+            DOCKER,
+            Package("postgresql"),
+            Installed("database-channel"),
+            Installed("seaweedfs")
+        );
+        let channel = installed("database-channel");
         run("backups/lost_cluster.sh", 7, &["seaweedfs"], &[("CHANNEL", channel.as_os_str())]);
     }
 
@@ -34,6 +42,18 @@ mod long {
     fn a_restore_of_a_cluster_survives_kills_damage_and_mistakes() {
         needs!(SHOP, SSHD, PRIVATE, "busybox", "etcd", "strip");
         run("backups/cluster_failures.sh", 6, &["restic"], &[]);
+    }
+
+    #[test]
+    fn only_the_restored_cluster_writes_to_the_target() {
+        needs!(SHOP, SSHD, PRIVATE, "etcd", "strip");
+        run("backups/superseded.sh", 5, &["restic"], &[]);
+    }
+
+    #[test]
+    fn a_growing_file_is_restored_without_extra_bytes() {
+        needs!(SHOP);
+        run("backups/growing.sh", 1, &["restic"], &[("BACKUPS", regrow_testing::size("5", "50").as_ref())]);
     }
 
     #[test]

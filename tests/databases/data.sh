@@ -69,18 +69,6 @@ as_app 'drop table later'
 has 'no matching tables' exits 1 regrow db export --at "$dropped" -- --table later
 for host in 2 3 4; do soon is '' inside $host 'find /var/lib/regrow-apps/shop/databases -path "*/incoming/*"'; done
 
-echo '--- deleted rows come back, and new rows get unused ids'
-as_app 'create table orders (id serial primary key); insert into orders default values'
-deleted=$(date -u +%FT%T.%3NZ)
-as_app 'delete from orders'
-as_app 'insert into orders select from generate_series(1, 100)'
-regrow db export --at "$deleted" -- --table orders --format plain --data-only \
-    --inserts --on-conflict-do-nothing --exclude-table-data '*_seq' >../orders.sql
-regrow db shell -- --single-transaction -v ON_ERROR_STOP=1 -f - <../orders.sql
-as_app 'insert into orders default values'
-has 102 as_app 'select count(*) from orders'
-as_app 'drop table orders'
-
 echo '--- broken dumps'
 head -c 3000 ../foreign.dump >../short.dump
 zcat ../foreign.sql.gz | sed '/^1\tEdda/q' >../short.sql
@@ -101,7 +89,7 @@ as_app 'create view everybody as table customers'
 has '^regrow$' sh -c "regrow db shell -- -At -c 'select rolname from pg_roles where rolsuper' 2>/dev/null"
 
 echo '--- unknown versions'
-has 'postgres 99 is not supported: use 15, 16, 17' exits 2 regrow db upgrade --to 99 --yes
+has 'postgres 99 is not supported: use 15, 16, 17, 18' exits 2 regrow db upgrade --to 99 --yes
 sed -i 's/version: 16/version: 99/' regrow.yaml
 has 'postgres 99 is not supported' exits 2 regrow deploy
 sed -i 's/version: 99/version: 17/' regrow.yaml

@@ -44,7 +44,7 @@ soon is_whole
 soon is_whole cache
 soon has 'ANY 1' sql 'show synchronous_standby_names'
 has_data
-soon has 'database: postgres 17.*shop-db-. is 0 B behind' regrow explain group/shop-db
+soon has 'database: postgres 18.*shop-db-. is 0 B behind' regrow explain group/shop-db
 
 echo '--- a primary that restarts without replicas acknowledges nothing'
 host=$(primary_host)

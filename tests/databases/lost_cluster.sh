@@ -40,7 +40,7 @@ destroy 2 3 4
 rm -r config
 rent 5 6 7
 export AWS_ENDPOINT_URL=http://10.77.0.1:8333 AWS_DEFAULT_REGION=us-east-1 AWS_ACCESS_KEY_ID=regrow AWS_SECRET_ACCESS_KEY=$secret
-regrow cluster restore --from s3://backups/prod --mirror $MIRROR/conda --key-file recovery.key root@10.77.0.{5,6,7}
+regrow cluster restore --yes --from s3://backups/prod --mirror $MIRROR/conda --key-file recovery.key root@10.77.0.{5,6,7}
 cd shop
 patiently is_whole
 as_app "insert into customers values ('Cy')"

@@ -22,18 +22,30 @@ fn run_with_mirror(script: &str, host_count: u8, programs: &[&str], further: &[(
 
 #[test]
 fn a_valkey_on_one_node_keeps_its_keys() {
-    needs!(BARE_MACHINES, "redis-cli", Installed("channel"));
-    let channel = installed("channel");
-    run("databases/one_node.sh", 2, &[], &[("CHANNEL", channel.as_os_str())]);
+    needs!(MACHINES, "redis-cli");
+    run_with_mirror("one_node.sh", 2, &[], &[]);
+}
+
+#[test]
+fn the_three_commands_of_the_readme_survive_a_failover_and_a_restore() {
+    needs!(MACHINES, "pebble");
+    run_with_mirror("readme.sh", 4, &[], &[]);
 }
 
 mod long {
     use super::*;
+    use crate::released::{FOURTH, build};
+    use std::path::PathBuf;
+
+    /// It has psycopg2.
+    fn python() -> PathBuf {
+        installed("patroni").join("bin/python")
+    }
 
     #[test]
-    fn the_three_commands_of_the_readme_survive_the_loss_of_a_machine() {
+    fn each_machine_is_replaced_in_turn() {
         needs!(MACHINES, "pebble");
-        run_with_mirror("readme.sh", 7, &[], &[]);
+        run_with_mirror("replacements.sh", 7, &[], &[]);
     }
 
     #[test]
@@ -99,8 +111,45 @@ mod long {
     #[test]
     fn random_failures_lose_no_commit() {
         needs!(MACHINES, "losetup", "mkfs.ext4", Installed("patroni"));
-        let python = installed("patroni").join("bin/python");
         let failures = regrow_testing::size("4", "100");
-        run_with_mirror("failures.sh", 4, &[], &[("PYTHON", python.as_os_str()), ("FAILURES", failures.as_ref())]);
+        run_with_mirror("failures.sh", 4, &[], &[("PYTHON", python().as_ref()), ("FAILURES", failures.as_ref())]);
+    }
+
+    #[test]
+    fn overlapping_failures_lose_no_commit() {
+        needs!(MACHINES, "losetup", "mkfs.ext4", Installed("patroni"));
+        let failures = regrow_testing::size("3", "100");
+        run_with_mirror("overlaps.sh", 4, &[], &[("PYTHON", python().as_ref()), ("FAILURES", failures.as_ref())]);
+    }
+
+    #[test]
+    fn trouble_is_reported_and_restores_land_where_they_say() {
+        needs!(MACHINES, Installed("patroni"));
+        run_with_mirror("trouble.sh", 2, &[], &[("PYTHON", python().as_ref())]);
+    }
+
+    #[test]
+    fn an_import_changes_no_answer() {
+        needs!(MACHINES, Installed("postgres-18"), "openssl", "redis-server");
+        run_with_mirror("imports.sh", 2, &["postgres-18"], &[]);
+    }
+
+    #[test]
+    fn backups_of_a_busy_valkey_restore() {
+        needs!(MACHINES, Installed("valkey-9"));
+        run_with_mirror(
+            "valkey_backups.sh",
+            2,
+            &["valkey-9"],
+            &[("BACKUPS", regrow_testing::size("5", "50").as_ref())],
+        );
+    }
+
+    #[test]
+    fn the_databases_of_the_last_release_are_upgraded_under_writes() {
+        needs!(MACHINES, Installed("patroni"), Installed("released-channel"));
+        let (old, channel, python) = (build(FOURTH), installed("released-channel"), python());
+        let variables = [("OLD", old.as_ref()), ("OLD_CHANNEL", channel.as_ref()), ("PYTHON", python.as_ref())];
+        run_with_mirror("released.sh", 4, &[], &variables);
     }
 }

@@ -18,6 +18,17 @@ use std::process::{Command, Stdio};
 const FIRST: &str = "675ebbc";
 const SECOND: &str = "7c67dd9";
 const THIRD: &str = "79790ea";
+pub(crate) const FOURTH: &str = "e845f196";
+
+/// The path of a release's binary.
+pub(crate) fn build(release: &str) -> String {
+    let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let built =
+        Command::new(repository.join("scripts/build-release.sh")).arg(release).stderr(Stdio::inherit()).output();
+    let built = built.expect("it runs");
+    assert!(built.status.success(), "cannot build the release {release}");
+    String::from_utf8(built.stdout).expect("a path").trim_end().to_owned()
+}
 
 fn recording(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("released").join(name)

@@ -1,7 +1,7 @@
 //! Three nodes of an earlier release are upgraded one by one, while requests go through each one's HAProxy and keys are written.
 //! Then the cluster gets its first worker.
 
-use super::{SECOND, THIRD, set_secret};
+use super::{SECOND, THIRD, build, set_secret};
 use crate::support::hosts::{Hosts, shop, write_shop};
 use crate::support::needs::{DOCKER, NAMESPACES, SCRIPT, SSHD, WEB};
 use crate::support::{Cluster, instances, script, until};
@@ -123,16 +123,6 @@ fn with_apps_from_the_last_release() {
 fn over_ssh_from_the_last_release() {
     needs!(SCRIPT, SSHD, "busybox", "etcd", "haproxy", "strip", "sudo");
     script::run("released/ssh_upgrade.sh", 3, &[], &[("OLD", build(THIRD).as_ref())]);
-}
-
-/// The path of a release's binary.
-fn build(release: &str) -> String {
-    let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    let built =
-        Command::new(repository.join("scripts/build-release.sh")).arg(release).stderr(Stdio::inherit()).output();
-    let built = built.expect("it runs");
-    assert!(built.status.success(), "cannot build the release {release}");
-    String::from_utf8(built.stdout).expect("a path").trim_end().to_owned()
 }
 
 fn upgrade_under_load(release: &str) {

@@ -43,6 +43,13 @@ pub struct ClusterBackups {
     pub catalog: BackupCatalog,
     /// The newest backup has the store at this revision, or at a later one.
     pub revision: Revision,
+    /// 0 for the first cluster at a target. Each `cluster restore` takes the next number, and only the highest one writes there.
+    #[serde(skip_serializing_if = "is_first")]
+    pub generation: u32,
+}
+
+fn is_first(generation: &u32) -> bool {
+    *generation == 0
 }
 
 /// A restic repository with backups of one slot.
@@ -97,7 +104,7 @@ pub struct DataBackup {
     /// Files were written meanwhile, so they may not fit together.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub changed_meanwhile: bool,
-    /// The files of this running server were copied in place of a dump, so it may not start from them.
+    /// An earlier release has copied the files of this running server, so it may not start from them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub copied_database: Option<DatabaseEngine>,
     /// A user has asked for it.
@@ -138,6 +145,9 @@ pub struct BackupContent {
     /// The database servers whose folders are empty in the snapshot, because it has their dumps.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub dumps: Vec<DatabaseFolder>,
+    /// The running servers whose folders are empty in the snapshot, because `backup.command` has dumped them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub left_out: Vec<DatabaseFolder>,
 }
 
 /// The data directory of a database server.
@@ -179,7 +189,7 @@ pub struct Verification {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Integrity {
-    /// All files were restored, all SQLite databases pass their check, and all dumps were loaded.
+    /// All files were restored, and each database in them was opened by its program.
     Intact,
     /// All files were restored, but a database was corrupt already, or its dump cannot be loaded.
     CorruptDatabase,
@@ -298,6 +308,11 @@ impl RepositoryAddress {
 }
 
 impl DataBackup {
+    /// Whether a test restore has shown that it can be used.
+    pub fn is_verified(&self) -> bool {
+        self.integrity() == Some(Integrity::Intact) && self.copied_database.is_none()
+    }
+
     /// The size of its files.
     pub fn bytes(&self) -> u64 {
         self.contents.values().fold(0, |sum, content| sum.saturating_add(content.bytes))

@@ -5,11 +5,18 @@ use crate::{Digest, InstanceId, Name, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 
 /// The PostgreSQL database of an app, and the role that owns all in it.
 pub const APP_ROLE: &str = "app";
 /// The hidden command of Regrow's binary that runs in the sandbox of a database.
 pub const MANAGER_COMMAND: &str = "database-manager";
+/// The keys of each database in the store begin with this and its name.
+pub const KEYS: &str = "/databases/";
+/// The name of a database's token begins with this.
+pub const TOKEN_PREFIX: &str = "database-";
+/// The exit code of a manager that could not open a restored copy. Other failures say nothing about that copy.
+pub const UNUSABLE_COPY_CODE: u8 = 65;
 /// The variables of a database's groups.
 pub mod variable {
     /// Its full name.
@@ -41,6 +48,9 @@ pub struct AppDatabase {
     pub versions: BTreeSet<u32>,
     /// The tree with its programs; `None` until they are installed.
     pub runtime: Option<Digest>,
+    /// The digest of the list of files that `runtime` was made from. A later release of Regrow can have another list.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recipe: Option<Digest>,
 }
 
 /// The place where a database was declared.
@@ -65,7 +75,7 @@ pub enum DatabaseChange {
     Remove,
     /// Give the app a new login.
     Rotate,
-    /// Install the newest minor release of its version, and of this further one.
+    /// Install the programs that this release of Regrow has for its version, and for this further one.
     Install(Option<u32>),
 }
 
@@ -83,6 +93,12 @@ pub struct DatabaseRecord {
     /// It belongs to a preview, so it has no backups and is forgotten with its app.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_temporary: bool,
+    /// It has asked for PostGIS. Its data may need those programs from then on, whatever its `extensions` say.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_postgis: bool,
+    /// How far the installation of its programs is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub installation: Option<InstallationStep>,
     /// The major version of its data. `None`: it has never had data, so it may start empty.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<u32>,
@@ -100,6 +116,30 @@ pub struct DatabaseRecord {
     pub report: DatabaseReport,
 }
 
+/// The step that the installation of a database's programs is at.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum InstallationStep {
+    /// The files are downloaded.
+    Fetching {
+        /// The size of those that are complete.
+        done_bytes: u64,
+        /// The size of all.
+        total_bytes: u64,
+    },
+    /// A node has all files, and unpacks them.
+    Unpacking,
+}
+
+/// Moments that a PostgreSQL can return to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct RestorableSpan {
+    /// The first of them.
+    pub from: Time,
+    /// The last of them. `None`: the present.
+    pub until: Option<Time>,
+}
+
 /// The figures and the problems of a database.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
@@ -110,6 +150,9 @@ pub struct DatabaseReport {
     pub lag_bytes: BTreeMap<InstanceId, u64>,
     /// The end of its oldest backup: the earliest moment that it can return to.
     pub oldest_backup: Option<Time>,
+    /// All moments that it can return to, the oldest first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub restorable: Vec<RestorableSpan>,
     /// The end of its newest backup.
     pub newest_backup: Option<Time>,
     /// When a test restore has last succeeded.
@@ -136,6 +179,50 @@ pub enum DatabaseProblem {
     Verification,
     /// A Valkey is near the limit at which it refuses writes.
     Memory,
+    /// The app's database was dropped.
+    Missing,
+    /// All connections that the app may have are in use.
+    Connections,
+    /// A replica has not followed the primary for some time.
+    Replicas,
+    /// Acknowledged commits are lost, or may be. Nothing can repair that, so it is reported for a day.
+    Loss,
+}
+
+impl DatabaseProblem {
+    /// Whether the database is in trouble now.
+    pub fn affects_health(self) -> bool {
+        self != DatabaseProblem::Loss
+    }
+}
+
+impl DatabaseReport {
+    /// Whether a problem affects the database's health.
+    pub fn is_degraded(&self) -> bool {
+        self.problems.keys().any(|problem| problem.affects_health())
+    }
+}
+
+impl fmt::Display for InstallationStep {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match *self {
+            InstallationStep::Fetching { done_bytes, total_bytes } => {
+                write!(f, "{} of {} MiB fetched", done_bytes >> 20, total_bytes >> 20)
+            }
+            InstallationStep::Unpacking => f.write_str("unpacking"),
+        }
+    }
+}
+
+impl fmt::Display for RestorableSpan {
+    /// In whole seconds, which both lie inside the span.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let from = Time(self.from.0.next_multiple_of(1_000)).utc();
+        match self.until {
+            Some(until) => write!(f, "from {from} to {}", until.utc()),
+            None => write!(f, "since {from}"),
+        }
+    }
 }
 
 /// The ports of a database. They are the same on all nodes.

@@ -54,6 +54,9 @@ pub struct Cluster {
     /// The logins of registries, by host.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub registries: BTreeMap<String, spec::Registry>,
+    /// It was restored for practice, beside the real cluster. It runs no schedule, and leaves all outside services alone.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_drill: bool,
     /// The change that wrote it.
     pub cause: CauseId,
     /// When.
@@ -80,6 +83,7 @@ impl Cluster {
             runtimes: spec.runtimes.clone(),
             registries: spec.registries.clone(),
             network: spec.network.resolve(&spec::NodeNetwork::default()),
+            is_drill: false,
             cause,
             at,
         }
@@ -107,6 +111,7 @@ impl Cluster {
             network,
             runtimes,
             registries,
+            is_drill: _,
             name: _,
             root: _,
             cause: _,

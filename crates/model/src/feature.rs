@@ -96,6 +96,8 @@ pub enum Feature {
     Roles,
     /// `databases` of an app.
     Databases,
+    /// PostgreSQL 18, PostGIS, and the programs and the reports of databases that came with them.
+    PinnedPrograms,
     /// The keys of [`spec::Route::has_options`], and `proxy.acme.external_account`.
     RouteOptions,
     /// `dns`, `health_path`, `floating` and `apps_domain` of the proxy.
@@ -105,7 +107,7 @@ pub enum Feature {
 }
 
 impl Feature {
-    const ALL: [Feature; 46] = [
+    const ALL: [Feature; 47] = [
         Feature::CheckHeaders,
         Feature::CheckUser,
         Feature::NodeGoal,
@@ -149,6 +151,7 @@ impl Feature {
         Feature::DataBackups,
         Feature::Roles,
         Feature::Databases,
+        Feature::PinnedPrograms,
         Feature::RouteOptions,
         Feature::Steering,
         Feature::PageRoute,
@@ -188,6 +191,7 @@ impl Feature {
             Feature::DataBackups => "backups",
             Feature::Roles => "primary, check.port, switchover, rebuild_lost_after",
             Feature::Databases => "databases",
+            Feature::PinnedPrograms => "the current programs of databases",
             Feature::RouteOptions => "buffer, sticky, headers and more keys of routes",
             Feature::Steering => "proxy.dns, health_path, floating, apps_domain",
             Feature::PageRoute => "proxy.page_domain",
@@ -249,6 +253,7 @@ impl Feature {
             | Feature::DataBackups
             | Feature::Roles
             | Feature::Databases
+            | Feature::PinnedPrograms
             | Feature::RouteOptions
             | Feature::Steering
             | Feature::PageRoute

@@ -152,6 +152,11 @@ impl View {
         self.nodes.get(node).map(|it| it.worker).or_else(|| self.members.get(node).map(|it| it.worker)) == Some(true)
     }
 
+    /// See [`desired::Cluster::is_drill`].
+    pub fn is_drill(&self) -> bool {
+        self.cluster.as_ref().is_some_and(|cluster| cluster.is_drill)
+    }
+
     /// The nodes that use the store themselves, and may lead.
     pub fn control_nodes(&self) -> impl Iterator<Item = (&Name, &Entry<observed::Node>)> {
         self.nodes.iter().filter(|(_, node)| !node.worker)

@@ -109,6 +109,7 @@ pub(crate) async fn start(setup: &mut Setup) -> Result<Vec<Feature>, Failure> {
         regrow_git::start(&repositories),
         regrow_app::start(apps, repositories),
         regrow_shell::start(agent),
+        regrow_programs::start(agent),
         regrow_backup::start(agent),
         regrow_database::start(setup),
     ]);

@@ -17,10 +17,11 @@ const CORE: [&[&str]; 8] = [
 ];
 
 /// The features that a feature may depend on. A new edge is a design decision.
-const FEATURE_EDGES: [(&str, &[&str]); 9] = [
+const FEATURE_EDGES: [(&str, &[&str]); 10] = [
     ("app", &["compose", "logs"]),
+    ("backup", &["programs"]),
     ("cluster", &["backup"]),
-    ("database", &["app", "backup", "redis", "shell"]),
+    ("database", &["app", "backup", "programs", "redis", "shell"]),
     ("ec2", &["cluster", "jobs"]),
     ("git", &["app"]),
     ("jobs", &["hosts", "logs"]),

@@ -51,8 +51,28 @@ pub(crate) enum OrderError {
     NotFetched(String),
     #[error("its `backup.command` has failed: {0}")]
     Command(String),
+    #[error("the dump of {engine} has failed; fix that, or set `backup: stop`: {why}")]
+    Dump { engine: DatabaseEngine, why: String },
+    #[error(
+        "{engine} runs in {folder}, and would not start from a copy of its files; set `backup: stop`, or `backup: {{command: …}}` with a dump"
+    )]
+    RunningDatabase { engine: DatabaseEngine, folder: String },
+    #[error(
+        "the files of a running {0} are left out, so its `backup.command` must write a dump outside of that folder"
+    )]
+    NoOwnDump(DatabaseEngine),
+    #[error("SQLite cannot copy {0}, which changed while its bytes were read; repair it, or set `backup: stop`")]
+    ChangingSqlite(String),
+    #[error("its database has no instance on that node")]
+    NoManager,
     #[error("{0}")]
-    Dump(String),
+    Manager(String),
+    #[error("it cannot stop now, and {engine} would not start from a copy of its running files: {why}")]
+    NotStopped { engine: DatabaseEngine, why: Box<OrderError> },
+    #[error(
+        "`regrow cluster restore` has made another cluster from these backups, and only that one writes there now; turn this cluster off, or give it its own `backups.to`"
+    )]
+    Superseded,
     #[error("{engine} cannot load its dump: {why}")]
     Load { engine: DatabaseEngine, why: String },
     #[error(

@@ -4,7 +4,7 @@ use crate::error::OrderError;
 use regrow_control::features::data_backup::DataSource;
 use regrow_control::features::data_backup::method::{NeededImage, Preparation};
 use regrow_control::features::group::one_off::OneOff;
-use regrow_model::backup::{BackupContent, DatabaseEngine};
+use regrow_model::backup::BackupContent;
 use regrow_model::data::{DataLocation, ExpectedData, Marker};
 use regrow_model::{InstanceId, Revision};
 use serde::{Deserialize, Serialize};
@@ -47,9 +47,22 @@ pub(crate) enum Operation {
     /// Creates the repository unless it must exist, and lets a worker's password open it.
     Prepare { must_exist: bool, worker_password: Option<String> },
     /// `parent`: the snapshot whose unchanged files are not read again.
-    Take { sources: Vec<DataSource>, parent: Option<String>, mode: CopyMode },
+    Take {
+        sources: Vec<DataSource>,
+        parent: Option<String>,
+        mode: CopyMode,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        tag: Option<String>,
+    },
     /// Restores a snapshot into a scratch folder, and checks its databases. One of the containers loads each dump.
-    Verify { backup: String, contents: Contents, containers: Vec<OneOff> },
+    Verify {
+        backup: String,
+        contents: Contents,
+        containers: Vec<OneOff>,
+        /// See [`regrow_control::features::data_backup::method::opener`].
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        opener: Option<Box<OneOff>>,
+    },
     /// Copies a snapshot of another repository into this one.
     Copy { from: RepositoryAccess, snapshot: String },
     /// Removes the locks of this node's restics that have ended. Another node would wait 30 min for them.
@@ -127,15 +140,10 @@ pub(crate) struct TakenSnapshot {
     pub(crate) changed_meanwhile: bool,
     /// A file has changed since the first pass, and its time of modification does not show that.
     pub(crate) has_backdated_files: bool,
-    pub(crate) undumped: Option<Undumped>,
-}
-
-/// A database server whose files are in a snapshot.
-#[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Undumped {
-    pub(crate) engine: DatabaseEngine,
-    /// `None`: it is in no running container, so there was no attempt.
-    pub(crate) failure: Option<OrderError>,
+    /// restic's first snapshot, if it had wrong sizes. It is to be deleted.
+    pub(crate) replaces: Option<String>,
+    /// Why it must not become a backup.
+    pub(crate) flaw: Option<OrderError>,
 }
 
 impl Order {

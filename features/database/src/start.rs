@@ -9,6 +9,7 @@ pub fn start(setup: &Setup) -> Feature {
     let own_urls = setup.listeners.etcd_urls.clone();
     let tasks = vec![
         Task::new("databases", agent.clone(), tasks::leader::run).on_leader().on_change(tasks::GAP),
+        Task::new("database-updates", agent.clone(), tasks::update::run).on_leader().every(tasks::update::PERIOD),
         Task::new("database-store-access", (agent.clone(), own_urls), tasks::store_access::run).on_change(tasks::GAP),
     ];
     Feature { tasks, ..Feature::default() }

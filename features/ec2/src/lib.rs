@@ -21,9 +21,11 @@ use tokio::task::AbortHandle;
 /// Starts groups of machines and address pools.
 pub fn start(agent: &Agent) -> Feature {
     let tasks = vec![
-        Task::new("machines", agent.clone(), supervise).on_change(Duration::from_millis(500)),
+        Task::new("machines", agent.clone(), supervise).except_in_drills().on_change(Duration::from_millis(500)),
         Task::new("spot-notices", agent.clone(), tasks::notices::run).every(tasks::notices::INTERVAL),
-        Task::with_spec("address-pools", |it| &it.pools, agent.clone(), tasks::pools::run).on_leader(),
+        Task::with_spec("address-pools", |it| &it.pools, agent.clone(), tasks::pools::run)
+            .on_leader()
+            .except_in_drills(),
     ];
     Feature { tasks, ..Feature::default() }
 }

@@ -41,8 +41,9 @@ pub fn start(setup: &regrow_agent::Setup) -> Feature {
     let tasks = vec![
         Task::with_spec("notify", |it| &it.notify, notifier.clone(), Notifier::lead)
             .on_leader()
+            .except_in_drills()
             .every(Duration::from_millis(500)),
-        Task::with_spec("chat", |it| &it.chat, chat.clone(), crate::chat::lead).on_leader(),
+        Task::with_spec("chat", |it| &it.chat, chat.clone(), crate::chat::lead).on_leader().except_in_drills(),
     ];
     Feature { tasks, apis: vec![api::api(notifier), chat::api::api(chat)], ..Feature::default() }
 }

@@ -27,10 +27,13 @@ pub fn start(agent: &Agent, routing: RoutingWatch) -> (Feature, Arc<Proxy>) {
             Task::new("proxy-canaries", proxy.clone(), tasks::canaries::run)
                 .on_leader()
                 .on_change(tasks::canaries::PERIOD),
-            Task::new("proxy-certificates", agent.clone(), tasks::certificates::run).on_leader().on_change(gap),
-            Task::new("proxy-dns", agent.clone(), tasks::dns::run).on_leader().on_change(gap),
+            Task::new("proxy-certificates", agent.clone(), tasks::certificates::run)
+                .on_leader()
+                .except_in_drills()
+                .on_change(gap),
+            Task::new("proxy-dns", agent.clone(), tasks::dns::run).on_leader().except_in_drills().on_change(gap),
             Task::new("proxy-visitors", agent.clone(), tasks::visitors::run).on_leader().on_change(gap),
-            Task::new("proxy-floating", agent.clone(), tasks::floating::run).on_change(gap),
+            Task::new("proxy-floating", agent.clone(), tasks::floating::run).except_in_drills().on_change(gap),
         ],
         apis: vec![api::api(proxy.clone())],
         metrics: source(proxy.clone(), metrics::page),

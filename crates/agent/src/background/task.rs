@@ -15,6 +15,7 @@ type IsSameSection = Box<dyn Fn(&Cluster, &Cluster) -> bool + Send + Sync>;
 pub struct Task {
     pub(super) name: &'static str,
     pub(super) is_leaders: bool,
+    runs_in_drills: bool,
     pub(super) schedule: Schedule,
     is_same_section: Option<IsSameSection>,
     body: Body,
@@ -28,7 +29,14 @@ impl Task {
         F: Future<Output = ()> + Send + 'static,
     {
         let body: Body = Box::new(move |_, ticker| Some(body(state.clone(), ticker).boxed()));
-        Task { name, is_leaders: false, schedule: Schedule::default(), is_same_section: None, body }
+        Task {
+            name,
+            is_leaders: false,
+            runs_in_drills: true,
+            schedule: Schedule::default(),
+            is_same_section: None,
+            body,
+        }
     }
 
     /// A task that needs a spec. It is restarted when its `section` changes, or the cluster's name or folder.
@@ -46,12 +54,24 @@ impl Task {
         let body: Body = Box::new(move |role, ticker| Some(body(state.clone(), role.cluster.clone()?, ticker).boxed()));
         let is_same: IsSameSection =
             Box::new(move |old, new| old.name == new.name && old.root == new.root && section(old) == section(new));
-        Task { name, is_leaders: false, schedule: Schedule::default(), is_same_section: Some(is_same), body }
+        Task {
+            name,
+            is_leaders: false,
+            runs_in_drills: true,
+            schedule: Schedule::default(),
+            is_same_section: Some(is_same),
+            body,
+        }
     }
 
     /// Runs only while this agent leads.
     pub fn on_leader(self) -> Task {
         Task { is_leaders: true, ..self }
+    }
+
+    /// It acts on services or people outside the cluster, which belong to the real cluster during a drill.
+    pub fn except_in_drills(self) -> Task {
+        Task { runs_in_drills: false, ..self }
     }
 
     /// The longest time between two ticks.
@@ -68,7 +88,8 @@ impl Task {
 
     /// The body; `None`: it does not run in this role.
     pub fn start(&self, role: &Role, ticker: Ticker) -> Option<BoxFuture<'static, ()>> {
-        if self.is_leaders && !role.leads { None } else { (self.body)(role, ticker) }
+        let lacks_leadership = self.is_leaders && !role.leads;
+        if lacks_leadership || self.is_held_by_drill(role) { None } else { (self.body)(role, ticker) }
     }
 
     /// Whether a body that was started in the role `old` goes on.
@@ -78,6 +99,11 @@ impl Task {
             (Some(is_same), Some(old), Some(new)) => is_same(old, new),
             (Some(_), ..) => false,
         };
-        is_same_spec && (!self.is_leaders || old.leads == new.leads)
+        let is_same_leadership = !self.is_leaders || old.leads == new.leads;
+        is_same_spec && is_same_leadership && self.is_held_by_drill(old) == self.is_held_by_drill(new)
+    }
+
+    fn is_held_by_drill(&self, role: &Role) -> bool {
+        !self.runs_in_drills && role.cluster.as_ref().is_some_and(|cluster| cluster.is_drill)
     }
 }

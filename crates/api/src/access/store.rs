@@ -10,7 +10,8 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use bytes::Bytes;
-use regrow_control::access::{Access, Asked, Span, Visibility};
+use regrow_control::access::{Access, Asked, Identity, Span, Visibility};
+use regrow_model::database;
 use regrow_store::{
     BoxFuture, CompactRequest, CompactResponse, DeleteRangeRequest, DeleteRangeResponse, Error, HashRequest,
     HashResponse, LeaseGrantRequest, LeaseGrantResponse, LeaseId, LeaseKeepAliveResponse, LeaseRevokeResponse,
@@ -52,9 +53,16 @@ impl GuardedStore {
         Ok(self.context.may(asked, did, what)?)
     }
 
-    /// Whether changes are logged. Those of agents are not: there are many, and events report them.
+    /// Whether changes are logged. Those of agents and of databases are not: there are many, and events report them.
     fn is_logged(&self) -> bool {
-        !matches!(self.context.caller().identity(), Some(regrow_control::access::Identity::Node { .. }))
+        match self.context.caller().identity() {
+            Some(Identity::Node { .. }) => false,
+            Some(Identity::Token { id, grant }) => {
+                let has_only_database_keys = matches!(&grant.prefixes[..], [only] if only.starts_with(database::KEYS));
+                !(id.starts_with(database::TOKEN_PREFIX) && has_only_database_keys)
+            }
+            Some(_) | None => true,
+        }
     }
 
     /// Logs the result of a change.

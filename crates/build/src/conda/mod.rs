@@ -12,10 +12,12 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-const CONDA_FORGE: &str = "https://conda.anaconda.org/conda-forge";
-const INSTALLER: &str = "micromamba-2.9.0-0";
+/// The channel itself.
+pub const CONDA_FORGE: &str = "https://conda.anaconda.org/conda-forge";
+/// The package of micromamba, without its extension.
+pub const INSTALLER: &str = "micromamba-2.9.0-0";
 /// Each architecture with its folder in the channel, and the SHA-256 of the installer's package there.
-const PLATFORMS: [(&str, &str, &str); 2] = [
+pub const PLATFORMS: [(&str, &str, &str); 2] = [
     ("x86_64", "linux-64", "8761c382127e6363bd9e0a2451aa3ef90d071a79133f736e2f759a3bf13040dd"),
     ("aarch64", "linux-aarch64", "e705ffeed90ce0659eb546e4b1e1028c9eaf0bc9cc854867b19ac5ce0ba5852f"),
 ];
@@ -96,12 +98,7 @@ impl Channel {
         if Sha256::of_file(&package)?.as_str() != *checksum {
             return Err(CondaError::Checksum(url));
         }
-        tar::Archive::new(bzip2::read::BzDecoder::new(File::open(&package)?)).unpack(download.path())?;
-        let unpacked = download.path().join("bin/micromamba");
-        fs::set_permissions(&unpacked, Permissions::from_mode(0o755))?;
-        File::open(&unpacked)?.sync_all()?;
-        fs::rename(unpacked, &installer)?;
-        Ok(installer)
+        Ok(unpack_installer(&package, folder)?)
     }
 
     /// The command that installs packages into the folder `prefix`. `None`: one of the `specs` is more than `NAME VERSIONS`.
@@ -115,8 +112,7 @@ impl Channel {
                     .split_once(' ')
                     .is_some_and(|(name, versions)| PackageSpec::is_name(name) && is_versions(versions))
         };
-        let words = ["sh", "-c", include_str!("install.sh"), "sh", installer, prefix, &self.url].map(str::to_owned);
-        specs.iter().all(is_plain).then(|| [&words, specs].concat())
+        specs.iter().all(is_plain).then(|| script_command(installer, prefix, &self.url, specs))
     }
 
     fn unreachable(&self, why: impl ToString) -> CondaError {
@@ -134,6 +130,31 @@ impl CondaError {
         let tail = lines[lines.len().saturating_sub(LINES_SHOWN)..].join("\n");
         if output.contains("Could not solve") { CondaError::NoSuchVersion(tail) } else { CondaError::Installer(tail) }
     }
+}
+
+/// Returns the path of micromamba in `folder`. Blocks.
+pub fn unpack_installer(package: &Path, folder: &Path) -> io::Result<PathBuf> {
+    let installer = folder.join(INSTALLER);
+    if installer.exists() {
+        return Ok(installer);
+    }
+    let temporary = tempfile::tempdir_in(folder)?;
+    tar::Archive::new(bzip2::read::BzDecoder::new(File::open(package)?)).unpack(temporary.path())?;
+    let unpacked = temporary.path().join("bin/micromamba");
+    fs::set_permissions(&unpacked, Permissions::from_mode(0o755))?;
+    File::open(&unpacked)?.sync_all()?;
+    fs::rename(unpacked, &installer)?;
+    Ok(installer)
+}
+
+/// The command that installs exactly these files, and reads no index. Each is `file://PATH#SHA256`.
+pub fn install_files_command(installer: &str, prefix: &str, urls: &[String]) -> Vec<String> {
+    script_command(installer, prefix, "", urls)
+}
+
+fn script_command(installer: &str, prefix: &str, channel: &str, packages: &[String]) -> Vec<String> {
+    let words = ["sh", "-c", include_str!("install.sh"), "sh", installer, prefix, channel].map(str::to_owned);
+    [&words, packages].concat()
 }
 
 /// The version of each package in a folder, from the names `conda-meta/NAME-VERSION-BUILD.json`.

@@ -13,7 +13,8 @@ impl Status {
         self.keep_objects_of(std::slice::from_ref(app));
         self.app = Some(app.status.shown_name().clone());
         self.health = self.health_of(app);
-        self.health_of_spec = None;
+        let of_spec = self.convergence_of(app);
+        self.health_of_spec = (of_spec != self.health).then_some(of_spec);
     }
 
     /// The status for a caller who may view only these apps. Of the cluster it has the nodes, and a pause or an outage.
@@ -30,6 +31,7 @@ impl Status {
             health,
             paused: self.paused,
             halting: self.halting,
+            is_drill: self.is_drill,
             nodes: self.nodes,
             deploys: self.deploys,
             services: self.services,
@@ -66,6 +68,14 @@ impl Status {
 
     /// The health of one app, by its own objects.
     pub fn health_of(&self, app: &DeployDetails) -> Overall {
+        let owns = |group: &Name| app.names(Kind::Group).any(|own| own == group);
+        let is_data_at_risk = self.databases.iter().any(|it| it.report.is_degraded() && owns(&it.group))
+            || self.data_backups.iter().any(|it| it.is_failing() && owns(&it.instance.group));
+        if is_data_at_risk { Overall::Degraded } else { self.convergence_of(app) }
+    }
+
+    /// How far the app's release is carried out.
+    fn convergence_of(&self, app: &DeployDetails) -> Overall {
         let owns = |kind, name: &Name| app.names(kind).any(|own| own == name);
         let groups = || self.groups.iter().filter(|group| owns(Kind::Group, &group.name));
         let mut templates = self.templates.iter().filter(|template| owns(Kind::Template, &template.name));

@@ -53,6 +53,9 @@ pub struct Status {
     pub paused: Option<String>,
     /// Everything is being stopped.
     pub halting: bool,
+    /// The cluster was restored for practice.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_drill: bool,
     /// Nodes.
     pub nodes: Vec<NodeStatus>,
     /// Members of gossip as the store has them; empty where gossip is off.
@@ -325,7 +328,11 @@ pub fn status(view: &View, held: &[Held], now: Time) -> Status {
     let dns = dns::problems(view);
     let of_spec = health_with(has_route(RouteState::Failing));
     let mut failing = routes.iter().filter(|route| route.state == RouteState::Failing);
-    let health = if dns.iter().any(|problem| problem.is_stale) {
+    let databases = database::statuses(view);
+    let data_backups = data_backup::statuses(view);
+    let is_data_at_risk = databases.iter().any(|database| database.report.is_degraded())
+        || data_backups.iter().any(DataBackupStatus::is_failing);
+    let health = if is_data_at_risk || dns.iter().any(|problem| problem.is_stale) {
         Overall::Degraded
     } else {
         health_with(failing.any(|route| proxies.is_empty() || !route::only_awaits_dns(view, &route.name)))
@@ -342,6 +349,7 @@ pub fn status(view: &View, held: &[Held], now: Time) -> Status {
         health_of_spec: (of_spec != health).then_some(of_spec),
         paused: view.pause.as_ref().map(|pause| pause.why.clone()),
         halting: view.halt.is_some(),
+        is_drill: view.is_drill(),
         nodes: nodes(view, now),
         members: members(view, now),
         deploys: Deploy::all(view).map(|deploy| deploy.status(now)).collect(),
@@ -355,8 +363,8 @@ pub fn status(view: &View, held: &[Held], now: Time) -> Status {
         network,
         templates,
         backups: backups::backups(view, now),
-        databases: database::statuses(view),
-        data_backups: data_backup::statuses(view),
+        databases,
+        data_backups,
         cluster_backups: data_backup::cluster_state(view),
         store_members: store_members::store_members(view),
         encryption: secret::problems(view),

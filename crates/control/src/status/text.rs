@@ -174,6 +174,10 @@ fn header(out: &mut String, status: &Status, paint: &Paint) {
         let text = format!("PAUSED: {why}. Planned changes wait until `regrow resume`.");
         let _ = writeln!(out, "{}", paint.paint("1;33", &text));
     }
+    if status.is_drill {
+        let text = "DRILL: this cluster runs no schedules, sends no notifications and changes no DNS records.";
+        let _ = writeln!(out, "{}", paint.paint("1;33", text));
+    }
     if status.halting {
         let _ = writeln!(out, "{}", paint.paint("1;33", "Everything is being stopped."));
     }

@@ -68,6 +68,7 @@ fn for_workers(cluster: &mut desired::Cluster) {
         network: _,
         runtimes: _,
         registries: _,
+        is_drill: _,
         cause: _,
         at: _,
     } = cluster;

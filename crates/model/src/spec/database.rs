@@ -9,8 +9,13 @@ use std::fmt;
 use std::ops::RangeInclusive;
 use std::str::FromStr;
 
-/// The extensions that every supported PostgreSQL has: pgvector, and the usual ones of its own.
-const POSTGRES_EXTENSIONS: [&str; 29] = [
+/// The extensions of PostGIS begin with this.
+const POSTGIS: &str = "postgis";
+/// The only major version for which Regrow installs PostGIS.
+pub const POSTGIS_VERSION: u32 = 18;
+
+/// The extensions of PostgreSQL: pgvector, PostGIS, and the usual ones of its own.
+const POSTGRES_EXTENSIONS: [&str; 32] = [
     "amcheck",
     "bloom",
     "btree_gin",
@@ -33,6 +38,9 @@ const POSTGRES_EXTENSIONS: [&str; 29] = [
     "pg_trgm",
     "pgcrypto",
     "pgstattuple",
+    "postgis",
+    "postgis_raster",
+    "postgis_topology",
     "postgres_fdw",
     "seg",
     "tablefunc",
@@ -54,7 +62,7 @@ pub struct Database {
     /// The number of instances: 1, 3 or 5. Default: 3 from three nodes on, and 1 on fewer nodes and in a copy of the app.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub size: Option<u32>,
-    /// The extensions of PostgreSQL that are created in it, such as `vector`.
+    /// The extensions of PostgreSQL that are created in it, such as `vector` or `postgis`.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub extensions: BTreeSet<String>,
     /// Use only these nodes, as `placement.nodes` of a group does.
@@ -116,6 +124,11 @@ impl Database {
         found
     }
 
+    /// Whether one of its extensions is a part of PostGIS.
+    pub fn needs_postgis(&self) -> bool {
+        self.extensions.iter().any(|extension| extension.starts_with(POSTGIS))
+    }
+
     /// The database whose URL `${variable}` stands for.
     pub fn named(variable: &str) -> Option<Name> {
         Name::new(variable.strip_prefix("database.")?).ok()
@@ -173,7 +186,7 @@ impl Engine {
     /// The major versions that Regrow can install.
     pub fn versions(self) -> RangeInclusive<u32> {
         match self {
-            Engine::Postgres => 15..=17,
+            Engine::Postgres => 15..=18,
             Engine::Valkey => 9..=9,
         }
     }

@@ -59,7 +59,7 @@ pub use chat::{Chat, ChatChannel, ChatJob, ChatUser, DIRECT_MESSAGES, SlackApp};
 pub use check::{Check, CheckKind};
 pub use container::{ByteSize, ContainerSettings, Device, is_host_name};
 pub use dashboard::{Chart, Dashboard, Statistic};
-pub use database::{Database, Engine, UnsupportedValue};
+pub use database::{Database, Engine, POSTGIS_VERSION, UnsupportedValue};
 pub use deploy::{Deploy, DriftPolicy, Forge, ForgeStatus, Previews, Signers, is_spec_file};
 pub use extra_port::ExtraPort;
 pub use firewall::Firewall;

@@ -155,7 +155,10 @@ impl Checks {
                     paths: target.paths.clone(),
                     start_checks: target.start_checks.clone().filter(|_| check.port.is_none()),
                 };
-                wanted.insert(id, (what, target.starting, target.starting_pid));
+                // A database opens its ports one after the other, and its user has no say in them.
+                let is_managed = target.sandbox.as_ref().is_some_and(|sandbox| sandbox.app.is_managed);
+                let starting_pid = if is_managed { None } else { target.starting_pid };
+                wanted.insert(id, (what, target.starting, starting_pid));
             }
         }
         running.retain(|id, known| {

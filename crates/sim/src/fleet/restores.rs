@@ -157,8 +157,14 @@ impl Fleet<'_> {
         for source in &slot.sources {
             let copy = volumes.copy_of(&source.location);
             let files = u64::from(copy.last_write.is_some());
-            let content =
-                BackupContent { path: source.path.clone(), files, bytes: files, user: None, dumps: Vec::new() };
+            let content = BackupContent {
+                path: source.path.clone(),
+                files,
+                bytes: files,
+                user: None,
+                dumps: Vec::new(),
+                left_out: Vec::new(),
+            };
             copies.insert(source.location.clone(), copy);
             contents.insert(source.location.clone(), content);
         }

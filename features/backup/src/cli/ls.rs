@@ -27,7 +27,8 @@ pub(super) async fn run(client: &Client, selection: &Selection, json: bool) -> R
 
 fn row(ListedBackup { instance, repository, backup }: &ListedBackup) -> Vec<String> {
     let integrity = backup.integrity().map(|integrity| match integrity {
-        Integrity::Intact => "verified",
+        Integrity::Intact if backup.is_verified() => "verified",
+        Integrity::Intact => "not opened",
         Integrity::CorruptDatabase => "corrupt database",
         Integrity::Damaged => "damaged",
     });

@@ -1,10 +1,11 @@
-//! Finds restic on a node, or installs it from conda-forge.
+//! Finds restic on a node, or installs it.
 
 use super::folder::{BackupFolder, create_private};
 use crate::error::{OrderError, cannot};
-use regrow_build::conda::Channel;
+use regrow_model::Digest;
 use regrow_node::exec::base_environment;
 use regrow_node::{blocking, program};
+use regrow_programs::{Downloads, ProgramSet};
 use std::ffi::OsStr;
 use std::fmt::Display;
 use std::os::unix::fs::MetadataExt;
@@ -14,8 +15,6 @@ use tokio::sync::Mutex;
 
 /// Earlier ones cannot leave out an extended attribute in a restore.
 const VERSION_MIN: [u32; 2] = [0, 18];
-const PACKAGE: &str = "restic >=0.18,<0.19";
-const INSTALLED_NAME: &str = "restic-0.18";
 const INSTALL_TIME_MAX: Duration = Duration::from_secs(600);
 /// The variables of the agent that the installer and restic get.
 pub(crate) const PROXY_VARIABLES: [&str; 5] = ["https_proxy", "HTTPS_PROXY", "http_proxy", "no_proxy", "NO_PROXY"];
@@ -37,18 +36,27 @@ struct ProgramFile {
     modified: SystemTime,
 }
 
-/// The program to run. `mirror`: see `runtimes.mirror`.
-pub(crate) async fn restic(folder: &BackupFolder, mirror: Option<&str>) -> Result<PathBuf, OrderError> {
+/// The program to run.
+pub(crate) async fn restic(folder: &BackupFolder, downloads: &Downloads) -> Result<PathBuf, OrderError> {
     let mut system = SYSTEM_RESTIC.lock().await;
-    let installed = folder.programs().join(INSTALLED_NAME);
+    let set = ProgramSet::named("restic").expect("the catalog has it");
+    let installed = folder.programs().join(format!("restic-{}", Digest::of_json(&set).short()));
     if installed.exists() {
         return Ok(installed);
     }
     if let Some(program) = system.find_recent(base_environment()["PATH"].as_ref()).await {
         return Ok(program);
     }
-    install(folder, &Channel::new(mirror), &installed).await?;
-    Ok(installed)
+    let earlier = std::fs::read_dir(folder.programs()).into_iter().flatten().flatten().map(|entry| entry.path());
+    let earlier = Vec::from_iter(earlier);
+    match install(folder, &set, downloads, &installed).await {
+        Ok(()) => {
+            earlier.iter().for_each(|program| _ = std::fs::remove_file(program));
+            Ok(installed)
+        }
+        // An update that cannot be fetched must not stop the backups.
+        Err(error) => earlier.into_iter().find(|program| ProgramFile::at(program.clone()).is_some()).ok_or(error),
+    }
 }
 
 impl SystemRestic {
@@ -83,19 +91,29 @@ fn is_recent(output: &str) -> bool {
     numbers.as_slice() >= VERSION_MIN.as_slice()
 }
 
-async fn install(folder: &BackupFolder, channel: &Channel, destination: &Path) -> Result<(), OrderError> {
+async fn install(
+    folder: &BackupFolder,
+    set: &ProgramSet,
+    downloads: &Downloads,
+    destination: &Path,
+) -> Result<(), OrderError> {
     fn missing(why: impl Display) -> OrderError {
         OrderError::NoRestic(why.to_string().replace("\n  ", "; "))
     }
-    tracing::info!("installing {PACKAGE} for backups");
-    channel.check_reachable().await.map_err(missing)?;
+    tracing::info!("installing restic for backups");
+    let installer = downloads.installer().await.map_err(missing)?;
     let scratch = folder.scratch()?;
-    let downloads = scratch.path().to_owned();
-    let source = channel.clone();
-    let installer = blocking(move || source.fetch_installer(&downloads)).await.map_err(missing)?.map_err(missing)?;
+    for file in set.files() {
+        let path = downloads.get(file).await.map_err(missing)?;
+        tokio::fs::copy(&path, scratch.path().join(file.name())).await.map_err(cannot("copy", &path))?;
+    }
     let prefix = scratch.path().join("prefix");
-    let words = channel.install_command(&installer.to_string_lossy(), &prefix.to_string_lossy(), &[PACKAGE.to_owned()]);
-    let words = words.expect("the package is a name with versions");
+    let words = set.install_command(
+        &installer.to_string_lossy(),
+        &prefix.to_string_lossy(),
+        scratch.path(),
+        &downloads.channel(),
+    );
     let mut command = program::command(&words[0]);
     command.args(&words[1..]).envs(std::env::vars().filter(|(name, _)| PROXY_VARIABLES.contains(&name.as_str())));
     program::output(&mut command, &[], INSTALL_TIME_MAX).await.map_err(missing)?;

@@ -4,13 +4,16 @@ use super::folder::BackupFolder;
 use super::restic::Restic;
 use super::staging::Staging;
 use crate::cluster::collect::ClusterFiles;
+use crate::cluster::generation_tag;
 use crate::database::DUMPS;
-use crate::database::dump::{self, Dumps};
+use crate::database::dump::{self, FoundServers};
 use crate::database::load::{Unpacked, load_all};
+use crate::database::managed;
 use crate::error::{OrderError, cannot};
 use crate::helper::{self, HelperInput};
-use crate::order::{Contents, CopyMode, DataPaths, Operation, Order, Outcome, RepositoryAccess, TakenSnapshot};
+use crate::order::{Contents, CopyMode, DataPaths, Operation, Order, Outcome, RepositoryAccess};
 use regrow_agent::{Agent, OWN_PROGRAM};
+use regrow_control::features::data_backup::cluster;
 use regrow_control::features::group::one_off::OneOff;
 use regrow_model::observed::WorldError;
 use regrow_node::{blocking, program};
@@ -34,7 +37,9 @@ pub(crate) async fn carry_out(agent: &Agent, order: Order) -> Result<Outcome, Or
         Order::Restic(access, operation) => operate(agent, &access, operation, paths).await,
         Order::TakeCluster { access, parent, revision } => {
             let files = ClusterFiles::collect(agent, revision).await?;
-            let operation = Operation::Take { sources: files.sources(), parent, mode: CopyMode::Immutable };
+            let generation = agent.inspect(|reconciler| cluster::generation(reconciler.view())).await?;
+            let tag = Some(generation_tag(generation));
+            let operation = Operation::Take { sources: files.sources(), parent, mode: CopyMode::Immutable, tag };
             operate(agent, &access, operation, files.paths.clone()).await
         }
         Order::CheckData { instance, expected } => {
@@ -87,7 +92,7 @@ async fn operate(
     agent: &Agent,
     access: &RepositoryAccess,
     operation: Operation,
-    paths: DataPaths,
+    mut paths: DataPaths,
 ) -> Result<Outcome, OrderError> {
     let scratch = BackupFolder::of(agent).scratch()?;
     let restic = Restic::new(agent, access, &scratch).await?;
@@ -95,18 +100,22 @@ async fn operate(
         Operation::Copy { from, .. } => Some(Restic::new(agent, from, &scratch).await?),
         _ => None,
     };
-    let Dumps { files: dumps, undumped } = match &operation {
+    let servers = match &operation {
         Operation::Take { mode: CopyMode::Live(preparation), .. } => {
-            dump::prepare(agent, preparation, &paths, scratch.path()).await?
+            dump::prepare(agent, preparation, &mut paths, scratch.path()).await?
         }
-        _ => Dumps::default(),
+        _ => FoundServers::default(),
     };
     tracing::debug!("running restic on the repository {}", access.name);
     let host = agent.node.clone();
-    let input = HelperInput { restic, source, operation, paths, dumps, host, scratch: scratch.path().to_owned() };
+    let input = HelperInput { restic, source, operation, paths, servers, host, scratch: scratch.path().to_owned() };
     let outcome = run_helper(&input).await?;
     match (input.operation, outcome) {
-        (Operation::Take { .. }, Outcome::Taken(taken)) => Ok(Outcome::Taken(TakenSnapshot { undumped, ..taken })),
+        (Operation::Verify { contents, opener: Some(opener), .. }, Outcome::Done) => {
+            // A database of Regrow has one folder.
+            let content = contents.values().next().ok_or(OrderError::NoManager)?;
+            managed::open(agent, *opener, &scratch.path().join(helper::RESTORED).join(&content.path)).await
+        }
         (Operation::Verify { contents, containers, .. }, Outcome::Done) => {
             verify_dumps(agent, &containers, contents, scratch.path()).await
         }

@@ -9,6 +9,7 @@ use regrow_agent::Agent;
 use regrow_client::credentials::Access;
 use regrow_model::spec::BackupTarget;
 use regrow_node::secrets::Mask;
+use regrow_programs::Downloads;
 use regrow_text::Secret;
 use rustix::process::{Pid, Signal, kill_process};
 use serde::{Deserialize, Serialize};
@@ -20,7 +21,8 @@ use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
-const SOME_FILES_UNREAD: i32 = 3;
+/// `backup` has not read some files. Any other command has done only a part of its work.
+const INCOMPLETE: i32 = 3;
 const NO_REPOSITORY: i32 = 10;
 const LOCKED: i32 = 11;
 const WRONG_PASSWORD: i32 = 12;
@@ -89,6 +91,7 @@ pub(crate) struct ListedSnapshot {
 }
 
 /// The part of restic's standard output that is read into memory.
+#[derive(Clone, Copy)]
 enum KeptOutput {
     LastLine,
     All,
@@ -97,20 +100,19 @@ enum KeptOutput {
 impl Restic {
     /// Installs restic if this node has none. The scratch folder must outlive the result.
     pub(crate) async fn new(agent: &Agent, access: &RepositoryAccess, scratch: &Scratch) -> Result<Restic, OrderError> {
-        let mirror = agent.inspect(|reconciler| reconciler.view().cluster.as_ref()?.runtimes.mirror.clone()).await?;
-        Restic::in_data(&agent.data, mirror.as_deref(), access, scratch).await
+        Restic::in_data(&agent.data, &Downloads::of(agent).await?, access, scratch).await
     }
 
-    /// The same for a data folder, whose agent need not run. `mirror`: see `runtimes.mirror`.
+    /// The same for a data folder, whose agent need not run.
     pub(crate) async fn in_data(
         data: &Path,
-        mirror: Option<&str>,
+        downloads: &Downloads,
         access: &RepositoryAccess,
         scratch: &Scratch,
     ) -> Result<Restic, OrderError> {
         let folder = BackupFolder::in_data(data);
         let mut restic = Restic {
-            program: install::restic(&folder, mirror).await?,
+            program: install::restic(&folder, downloads).await?,
             flags: vec![format!("--cache-dir={}", folder.cache().display()), "--cleanup-cache".to_owned()],
             environment: BTreeMap::new(),
             secrets: vec![access.password.clone()],
@@ -180,8 +182,7 @@ impl Restic {
 
     /// The key of the repository's content, as JSON.
     pub(crate) fn master_key(&self) -> Result<String, OrderError> {
-        let mut command = self.command(["cat", "masterkey", "--no-lock", "--quiet"]);
-        Ok(self.run_keeping(command.stdout(Stdio::piped()), KeptOutput::All)?.text)
+        self.whole_output(&mut self.command(["cat", "masterkey", "--no-lock", "--quiet"]))
     }
 
     pub(crate) fn password(&self) -> &str {
@@ -208,22 +209,27 @@ impl Restic {
 
     /// Blocks until it has ended. A lock of a restic that has failed is removed.
     pub(crate) fn run(&self, command: &mut Command) -> Result<ResticOutput, OrderError> {
-        match self.run_once(command.stdout(Stdio::piped())) {
-            Err(OrderError::Locked) => {
-                self.run_without_output(&mut self.command(["unlock"]))?;
-                self.run_once(command)
-            }
-            result => result,
-        }
+        self.run_unlocking(command, KeptOutput::LastLine)
+    }
+
+    /// The same with all of its output.
+    pub(crate) fn whole_output(&self, command: &mut Command) -> Result<String, OrderError> {
+        Ok(self.run_unlocking(command, KeptOutput::All)?.text)
     }
 
     /// The same for a command that takes no lock, and whose output is not needed.
     pub(crate) fn run_without_output(&self, command: &mut Command) -> Result<(), OrderError> {
-        self.run_once(command.stdout(Stdio::null())).map(drop)
+        self.run_keeping(command.stdout(Stdio::null()), KeptOutput::LastLine).map(drop)
     }
 
-    fn run_once(&self, command: &mut Command) -> Result<ResticOutput, OrderError> {
-        self.run_keeping(command, KeptOutput::LastLine)
+    fn run_unlocking(&self, command: &mut Command, kept: KeptOutput) -> Result<ResticOutput, OrderError> {
+        match self.run_keeping(command.stdout(Stdio::piped()), kept) {
+            Err(OrderError::Locked) => {
+                self.run_without_output(&mut self.command(["unlock"]))?;
+                self.run_keeping(command, kept)
+            }
+            result => result,
+        }
     }
 
     fn run_keeping(&self, command: &mut Command, kept: KeptOutput) -> Result<ResticOutput, OrderError> {
@@ -240,9 +246,10 @@ impl Restic {
         let errors = self.supervise(&mut child).inspect_err(|_| stop(&mut child));
         let status = child.wait().map_err(cannot("wait for", &self.program))?;
         let (errors, has_skipped_damage) = errors?;
+        let is_backup = command.get_args().nth(self.flags.len()).is_some_and(|verb| verb == "backup");
         let has_missed_files = match status.code() {
             Some(0) => false,
-            Some(SOME_FILES_UNREAD) => true,
+            Some(INCOMPLETE) if is_backup => true,
             Some(NO_REPOSITORY) => return Err(OrderError::RepositoryMissing),
             Some(LOCKED) => return Err(OrderError::Locked),
             Some(WRONG_PASSWORD) => return Err(OrderError::WrongKey),
@@ -403,27 +410,38 @@ mod tests {
     use super::*;
     use std::assert_matches;
 
-    #[test]
-    fn a_repository_is_created_although_another_restic_was_first_with_the_bucket() {
-        let folder = tempfile::tempdir().unwrap();
-        let program = folder.path().join("restic");
-        let script = r#"#!/bin/sh
-            [ -e "$0.bucket" ] && exit 0
-            touch "$0.bucket"
-            echo 'Fatal: unable to open repository: client.MakeBucket: The requested bucket name is not available.' >&2
-            exit 1"#;
+    fn restic_that_runs(folder: &Path, script: &str) -> Restic {
+        let program = folder.join("restic");
         regrow_sys::file::replace(&program, script.as_bytes(), 0o755).unwrap();
-        let restic = Restic {
+        Restic {
             program,
-            flags: Vec::new(),
+            flags: vec!["--cleanup-cache".to_owned()],
             environment: BTreeMap::new(),
             secrets: Vec::new(),
             watched: Vec::new(),
             target: None,
             local_folder: None,
             skips_damage: false,
-        };
-        restic.init().unwrap();
+        }
+    }
+
+    #[test]
+    fn a_repository_is_created_although_another_restic_was_first_with_the_bucket() {
+        let folder = tempfile::tempdir().unwrap();
+        let script = r#"#!/bin/sh
+            [ -e "$0.bucket" ] && exit 0
+            touch "$0.bucket"
+            echo 'Fatal: unable to open repository: client.MakeBucket: The requested bucket name is not available.' >&2
+            exit 1"#;
+        restic_that_runs(folder.path(), script).init().unwrap();
+    }
+
+    #[test]
+    fn only_a_backup_may_be_incomplete() {
+        let folder = tempfile::tempdir().unwrap();
+        let restic = restic_that_runs(folder.path(), "#!/bin/sh\nexit 3");
+        assert!(restic.run(&mut restic.command(["backup"])).unwrap().has_missed_files);
+        assert!(restic.run(&mut restic.command(["forget"])).is_err());
     }
 
     #[test]

@@ -198,8 +198,14 @@ mod tests {
         for done in 0..=steps.len() {
             let folder = tempfile::tempdir()?;
             let top = folder.path().canonicalize()?;
-            let content =
-                BackupContent { path: "files/db".to_owned(), files: 1, bytes: 3, user: None, dumps: Vec::new() };
+            let content = BackupContent {
+                path: "files/db".to_owned(),
+                files: 1,
+                bytes: 3,
+                user: None,
+                dumps: Vec::new(),
+                left_out: Vec::new(),
+            };
             let staging = Staging::beside(&top.join("db"), &content);
             let files = staging.create().expect("it is new");
             for (path, text) in [(&top, "old"), (&files, "new")] {

@@ -15,6 +15,13 @@ pub const KEYS: &str = "cluster/keys";
 /// The files of the releases. A node's data folder has them under the same name.
 pub const UPLOADS: &str = "uploads";
 
+/// The start of the tag of each snapshot. The generation of its cluster follows, and is 0 without a tag.
+pub(super) const GENERATION_TAG: &str = "generation-";
+
+pub(crate) fn generation_tag(generation: u32) -> String {
+    format!("{GENERATION_TAG}{generation}")
+}
+
 /// The description of a backup. It has no secret.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]

@@ -15,5 +15,7 @@ mod layout;
 mod read;
 mod search;
 
+#[cfg(feature = "agent")]
+pub(crate) use layout::generation_tag;
 pub use layout::{ClusterManifest, KEYS, MASTER_KEY, STORE, UPLOADS};
 pub use search::{BackupSearch, BackupSource, ClusterSnapshot};

@@ -1,6 +1,6 @@
 //! Finds and unpacks a backup of the cluster, on a machine without an agent.
 
-use super::layout::MANIFEST;
+use super::layout::{GENERATION_TAG, MANIFEST};
 use super::search::{BackupSearch, BackupSource, ClusterSnapshot};
 use crate::client::folder::{BackupFolder, create_private};
 use crate::client::restic::Restic;
@@ -8,10 +8,11 @@ use crate::client::room::DiskReserve;
 use crate::error::{OrderError, cannot};
 use crate::order::{RepositoryAccess, RepositoryServer};
 use regrow_client::exit::{Failure, plain};
-use regrow_control::features::data_backup::cluster::REPOSITORY;
+use regrow_control::features::data_backup::cluster::{REPOSITORY, claim_repository};
 use regrow_model::backup::short_id;
 use regrow_model::{InstanceId, Time};
 use regrow_node::blocking;
+use regrow_programs::Downloads;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::path::Path;
@@ -22,24 +23,34 @@ const MISSING_REPOSITORIES_MAX: usize = 3;
 /// The snapshots that can be read.
 #[derive(Default)]
 struct Snapshots {
-    /// The time, the repository and the id of each.
-    found: Vec<(Time, String, String)>,
+    found: Vec<FoundSnapshot>,
     has_damage: bool,
+}
+
+/// In the order of their age. A cluster that was replaced has only outdated data, however late it has written that.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct FoundSnapshot {
+    generation: u32,
+    at: Time,
+    repository: String,
+    id: String,
 }
 
 #[derive(Deserialize)]
 struct ListedSnapshot {
     id: String,
     time: String,
+    #[serde(default)]
+    tags: Vec<String>,
 }
 
 impl BackupSource {
     /// The newest backup within `at`. `data`: the machine's data folder.
     pub async fn find(&self, data: &Path) -> Result<BackupSearch, Failure> {
         let Snapshots { found, has_damage } = self.list(data).await.map_err(|error| self.failure(&error, None))?;
-        let Some(within) = found.iter().rfind(|(at, ..)| self.allows(*at)) else {
+        let Some(within) = found.iter().rfind(|snapshot| self.allows(snapshot.at)) else {
             let hint = match found.first() {
-                Some((oldest, ..)) => format!("the oldest one is of {}", oldest.utc()),
+                Some(oldest) => format!("the oldest one is of {}", oldest.at.utc()),
                 None if has_damage => "its snapshots are damaged".to_owned(),
                 None => "--from must be the `backups.to` of the lost cluster".to_owned(),
             };
@@ -67,13 +78,25 @@ impl BackupSource {
         unpacked.await.map_err(|error| self.failure(&error, Some((&backup.id, backup.at))))
     }
 
-    async fn describe(&self, data: &Path, snapshot: &(Time, String, String)) -> Result<ClusterSnapshot, Failure> {
-        let (at, repository, id) = snapshot.clone();
+    /// The generation of a cluster that is restored from this backup: the first later one that no other restore has claimed.
+    pub async fn next_generation(&self, data: &Path, backup: &ClusterSnapshot) -> Result<u32, Failure> {
+        let mut generation = backup.generation + 1;
+        loop {
+            match self.snapshots(data, &claim_repository(generation)).await {
+                Ok(_) => generation += 1,
+                Err(OrderError::RepositoryMissing) => return Ok(generation),
+                Err(error) => return Err(self.failure(&error, None)),
+            }
+        }
+    }
+
+    async fn describe(&self, data: &Path, snapshot: &FoundSnapshot) -> Result<ClusterSnapshot, Failure> {
+        let FoundSnapshot { generation, at, repository, id } = snapshot.clone();
         let arguments = ["dump", "--no-lock", &id, MANIFEST].map(str::to_owned);
         let read = move |restic: Restic| parsed(&restic.run(&mut restic.command(arguments))?.text);
         let manifest = self.with_restic(data, &repository, read).await;
         let manifest = manifest.map_err(|error| self.failure(&error, Some((&id, at))))?;
-        Ok(ClusterSnapshot { repository, id, at, manifest })
+        Ok(ClusterSnapshot { repository, id, at, generation, manifest })
     }
 
     /// The backups of the cluster and those of its data expire each by their own times.
@@ -85,7 +108,7 @@ impl BackupSource {
                 Err(OrderError::RepositoryMissing) => Snapshots::default(),
                 listed => listed.map_err(|error| self.failure(&error, None))?,
             };
-            if !snapshots.found.iter().any(|(.., id)| *id == needed.id) {
+            if !snapshots.found.iter().any(|snapshot| snapshot.id == needed.id) {
                 expired.push(slot.clone());
             }
         }
@@ -124,7 +147,7 @@ impl BackupSource {
                 result => result?,
             };
             let listed: Vec<ListedSnapshot> = parsed(&finished.text)?;
-            let found = listed.into_iter().filter_map(|snapshot| Some((snapshot.began()?, name.clone(), snapshot.id)));
+            let found = listed.into_iter().filter_map(|snapshot| snapshot.found_in(&name));
             Ok(Snapshots { found: found.collect(), has_damage: finished.has_skipped_damage })
         };
         self.with_restic(data, repository, list).await
@@ -143,7 +166,8 @@ impl BackupSource {
             environment: self.location.environment.clone(),
         };
         let scratch = BackupFolder::in_data(data).scratch()?;
-        let mut restic = Restic::in_data(data, self.mirror.as_deref(), &access, &scratch).await?;
+        let downloads = Downloads::in_data(data, self.mirror.as_deref());
+        let mut restic = Restic::in_data(data, &downloads, &access, &scratch).await?;
         // Nothing is written to the target, so it may be full.
         restic.use_reserve();
         blocking(move || work(restic)).await.map_err(|error| OrderError::Agent(error.text))?
@@ -174,9 +198,15 @@ impl BackupSource {
 }
 
 impl ListedSnapshot {
-    fn began(&self) -> Option<Time> {
+    fn found_in(self, repository: &str) -> Option<FoundSnapshot> {
         let timestamp: jiff::Timestamp = self.time.parse().ok()?;
-        timestamp.as_millisecond().try_into().ok().map(Time)
+        let generation = self.tags.iter().find_map(|tag| tag.strip_prefix(GENERATION_TAG)?.parse().ok());
+        Some(FoundSnapshot {
+            generation: generation.unwrap_or(0),
+            at: Time(timestamp.as_millisecond().try_into().ok()?),
+            repository: repository.to_owned(),
+            id: self.id,
+        })
     }
 }
 

@@ -27,6 +27,9 @@ pub struct ClusterSnapshot {
     pub id: String,
     /// When it began.
     pub at: Time,
+    /// That of the cluster which has made it.
+    #[serde(default)]
+    pub generation: u32,
     /// Its description.
     pub manifest: ClusterManifest,
 }

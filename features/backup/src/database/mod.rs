@@ -2,11 +2,14 @@
 //!
 //! **Flow.** Before a backup, `find` looks for their folders in the data, and `dump` writes a file for each. The snapshot has
 //! that file in place of the folder's content. For a restore and for a test restore, `load` makes a folder from it again.
+//!
+//! **Guarantees.** No backup has the files of a server that ran meanwhile. Without a dump, the backup fails.
 
 pub(crate) mod command;
 pub(crate) mod dump;
 mod find;
 pub(crate) mod load;
+pub(crate) mod managed;
 
 use regrow_control::features::group::one_off::OneOff;
 use regrow_model::Workload;

@@ -8,11 +8,12 @@ mod keys;
 mod maintenance;
 mod passes;
 mod scan;
+mod sizes;
 mod sqlite;
 mod take;
 
 use crate::client::restic::Restic;
-use crate::database::dump::DumpFile;
+use crate::database::dump::FoundServers;
 use crate::error::{OrderError, cannot};
 use crate::order::{DataPaths, Operation, Outcome};
 use regrow_model::Name;
@@ -24,6 +25,8 @@ use std::ffi::OsString;
 use std::io;
 use std::path::PathBuf;
 use std::process::ExitCode;
+
+pub(crate) use scan::file_time_now;
 
 /// Its first argument.
 pub const COMMAND: &str = "backup-helper";
@@ -43,7 +46,7 @@ pub(crate) struct HelperInput {
     pub(crate) source: Option<Restic>,
     pub(crate) operation: Operation,
     pub(crate) paths: DataPaths,
-    pub(crate) dumps: Vec<DumpFile>,
+    pub(crate) servers: FoundServers,
     /// This node.
     pub(crate) host: Name,
     pub(crate) scratch: PathBuf,
@@ -66,7 +69,7 @@ fn respond<T: serde::de::DeserializeOwned, R: Serialize>(work: fn(T) -> R) -> io
 }
 
 fn carry_out(input: HelperInput) -> Result<Outcome, OrderError> {
-    let HelperInput { mut restic, source, operation, paths, dumps, host, scratch } = input;
+    let HelperInput { mut restic, source, operation, paths, servers, host, scratch } = input;
     // Both are a courtesy, and a container may forbid them.
     let _ = rustix::process::nice(NICENESS);
     let _ = std::fs::write("/proc/self/oom_score_adj", OOM_SCORE_ADJUSTMENT);
@@ -77,13 +80,12 @@ fn carry_out(input: HelperInput) -> Result<Outcome, OrderError> {
         Operation::Prepare { must_exist, worker_password } => {
             maintenance::prepare(&restic, must_exist, worker_password.as_deref())
         }
-        Operation::Take { sources, parent, mode } => take::Snapshot::new(&tree, &scratch, &mode, &dumps)?.take(
-            &restic,
-            &sources,
-            &paths,
-            &host,
-            parent.as_deref(),
-        ),
+        Operation::Take { sources, parent, mode, tag } => {
+            let mut labels = vec![format!("--host={host}")];
+            labels.extend(tag.map(|tag| format!("--tag={tag}")));
+            let snapshot = take::Snapshot::new(&tree, &scratch, &mode, &servers)?;
+            snapshot.take(&restic, &sources, &paths, &labels, parent.as_deref())
+        }
         Operation::Verify { backup, contents, .. } => maintenance::verify(&restic, &tree, &scratch, &backup, &contents),
         Operation::Copy { snapshot, .. } => copy::copy(&source.expect("a copy has a source"), restic, &snapshot),
         Operation::Unlock => restic.run_without_output(&mut restic.command(["unlock"])).map(|()| Outcome::Done),

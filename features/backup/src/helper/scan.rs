@@ -50,6 +50,15 @@ pub(super) fn has_changed(top: &Path, since: FileTime, copied: &[String]) -> io:
     Ok(has_changed)
 }
 
+/// Whether a regular file was written at this time or later.
+pub(super) fn has_written_file(top: &Path, since: FileTime) -> io::Result<bool> {
+    let mut found = false;
+    for_each_entry(top, |_, metadata| {
+        found |= metadata.is_file() && (metadata.ctime(), metadata.ctime_nsec()) >= since
+    })?;
+    Ok(found)
+}
+
 /// Whether a file has changed at this time or later, and claims an earlier modification, as after `mv` or `cp -p`.
 pub(super) fn has_backdated_files(top: &Path, since: FileTime) -> io::Result<bool> {
     let mut found = false;
@@ -61,7 +70,7 @@ pub(super) fn has_backdated_files(top: &Path, since: FileTime) -> io::Result<boo
 }
 
 /// The present time by the clock of the files, which lags behind the exact one.
-pub(super) fn file_time_now() -> FileTime {
+pub(crate) fn file_time_now() -> FileTime {
     let now = rustix::time::clock_gettime(rustix::time::ClockId::RealtimeCoarse);
     (now.tv_sec, now.tv_nsec)
 }

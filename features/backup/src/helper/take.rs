@@ -1,16 +1,15 @@
 //! Makes one backup. restic reads a tree of mounts, in which each SQLite database is hidden behind a consistent copy,
 //! and the folder of each dumped server behind an empty one.
 
-use super::{passes, scan, sqlite};
+use super::{passes, scan, sizes, sqlite};
 use crate::client::restic::{Restic, lacks_snapshot, literal_pattern};
 use crate::client::room::DiskReserve;
 use crate::client::staging::with_journals;
-use crate::database::dump::DumpFile;
+use crate::database::dump::{FoundServer, FoundServers, Handling, running_database};
 use crate::database::{DUMP_FILE, DUMPS, SETTINGS};
 use crate::error::{OrderError, cannot};
-use crate::order::{Contents, CopyMode, DataPaths, Outcome, TakenSnapshot};
+use crate::order::{Contents, CopyMode, DataPaths, FileTime, Outcome, TakenSnapshot};
 use regrow_control::features::data_backup::DataSource;
-use regrow_model::Name;
 use regrow_model::backup::BackupContent;
 use regrow_node::sandbox::DataTree;
 use regrow_sys::file::if_exists;
@@ -32,13 +31,15 @@ const SETTINGS_EXTENSIONS: [&str; 5] = ["cnf", "conf", "crt", "key", "pem"];
 pub(super) struct Snapshot<'a> {
     tree: &'a DataTree,
     mode: &'a CopyMode,
-    dumps: &'a [DumpFile],
+    found: &'a FoundServers,
     copies: PathBuf,
     contents: Contents,
     /// The databases that are hidden behind a copy.
     copied: Vec<String>,
     /// The servers' folders that are hidden behind an empty one.
     emptied: Vec<String>,
+    /// The databases that SQLite could not copy, so that restic reads their bytes.
+    uncopied: Vec<PathBuf>,
 }
 
 impl<'a> Snapshot<'a> {
@@ -46,20 +47,30 @@ impl<'a> Snapshot<'a> {
         tree: &'a DataTree,
         scratch: &Path,
         mode: &'a CopyMode,
-        dumps: &'a [DumpFile],
+        found: &'a FoundServers,
     ) -> Result<Snapshot<'a>, OrderError> {
         let on_disk = scratch.join(COPIES);
         let copies = fs::create_dir(&on_disk).and_then(|()| tree.add(&on_disk, COPIES));
         let copies = copies.map_err(cannot("prepare", &on_disk))?;
-        Ok(Snapshot { tree, mode, dumps, copies, contents: Contents::new(), copied: Vec::new(), emptied: Vec::new() })
+        Ok(Snapshot {
+            tree,
+            mode,
+            found,
+            copies,
+            contents: Contents::new(),
+            copied: Vec::new(),
+            emptied: Vec::new(),
+            uncopied: Vec::new(),
+        })
     }
 
+    /// `labels`: restic's flags for the host and the tags.
     pub(super) fn take(
         mut self,
         restic: &Restic,
         sources: &[DataSource],
         paths: &DataPaths,
-        host: &Name,
+        labels: &[String],
         parent: Option<&str>,
     ) -> Result<Outcome, OrderError> {
         let mut began = scan::file_time_now();
@@ -69,6 +80,7 @@ impl<'a> Snapshot<'a> {
         for source in sources {
             self.add(source, &paths[&source.location])?;
         }
+        self.check_own_dump(&top)?;
         match self.mode {
             CopyMode::Live(_) | CopyMode::Immutable => {}
             CopyMode::Plain { first_pass: None } => {
@@ -87,7 +99,8 @@ impl<'a> Snapshot<'a> {
         let kinds =
             BTreeSet::from_iter(sources.iter().map(kind_of).chain([DUMPS]).filter(|kind| top.join(kind).exists()));
         let back_up = |parent: Option<&str>| {
-            let mut command = restic.command(["backup", "--json", "--quiet", "--no-scan", "--host", host.as_str()]);
+            let mut command = restic.command(["backup", "--json", "--quiet", "--no-scan"]);
+            command.args(labels);
             command.arg(parent.map_or("--force".to_owned(), |parent| format!("--parent={parent}")));
             let journals = self.copied.iter().flat_map(|database| with_journals(database).skip(1));
             command.args(journals.map(|journal| format!("--exclude={}", literal_pattern(&journal))));
@@ -103,7 +116,7 @@ impl<'a> Snapshot<'a> {
         let id = summary["snapshot_id"].as_str().ok_or_else(|| OrderError::Restic("it names no snapshot".into()))?;
         let mut changed_meanwhile = finished.has_missed_files;
         let mut has_backdated_files = false;
-        let covered = [self.copied, self.emptied].concat();
+        let covered = [&self.copied[..], &self.emptied].concat();
         for (location, content) in &self.contents {
             let files = top.join(&content.path);
             changed_meanwhile |= scan::has_changed(&files, began, &covered).map_err(cannot("read", location))?;
@@ -111,16 +124,46 @@ impl<'a> Snapshot<'a> {
                 has_backdated_files |= scan::has_backdated_files(&files, *since).map_err(cannot("read", location))?;
             }
         }
-        let id = id.to_owned();
-        let contents = self.contents;
+        let flaw = self.torn_database(&top, began).map_err(cannot("read", "its databases"))?;
+        // A first pass is never restored as it is.
+        let is_final = !matches!(self.mode, CopyMode::Plain { first_pass: None });
+        let corrected = if changed_meanwhile && is_final { sizes::correct(restic, id)? } else { None };
         Ok(Outcome::Taken(TakenSnapshot {
-            id,
-            contents,
+            replaces: corrected.is_some().then(|| id.to_owned()),
+            id: corrected.unwrap_or_else(|| id.to_owned()),
+            contents: self.contents,
             began,
             changed_meanwhile,
             has_backdated_files,
-            undumped: None,
+            flaw,
         }))
+    }
+
+    /// A backup with neither the files of a server nor a dump would be of no use.
+    fn check_own_dump(&self, top: &Path) -> Result<(), OrderError> {
+        let Some(database) = self.contents.values().flat_map(|content| &content.left_out).next() else { return Ok(()) };
+        let has_dump = scan::has_written_file(top, self.found.commands_began).map_err(cannot("read", "its data"))?;
+        if has_dump { Ok(()) } else { Err(OrderError::NoOwnDump(database.engine)) }
+    }
+
+    /// The error for a database that has changed while its files were read.
+    fn torn_database(&self, top: &Path, began: FileTime) -> io::Result<Option<OrderError>> {
+        for FoundServer { location, database, handling } in &self.found.servers {
+            let Some(content) = self.contents.get(location) else { continue };
+            let folder = top.join(&content.path).join(&database.folder);
+            if matches!(handling, Handling::Stopped) && scan::has_changed(&folder, began, &[])? {
+                return Ok(Some(running_database(location, database)));
+            }
+        }
+        for database in &self.uncopied {
+            for file in with_journals(&database.to_string_lossy()) {
+                if if_exists(scan::has_changed(file.as_ref(), began, &[]))? == Some(true) {
+                    let shown = database.strip_prefix(top).unwrap_or(database);
+                    return Ok(Some(OrderError::ChangingSqlite(shown.display().to_string())));
+                }
+            }
+        }
+        Ok(None)
     }
 
     fn add(&mut self, source: &DataSource, path: &Path) -> Result<(), OrderError> {
@@ -128,12 +171,26 @@ impl<'a> Snapshot<'a> {
             return if source.must_exist { Err(OrderError::DataMissing(source.location.clone())) } else { Ok(()) };
         };
         let in_snapshot = self.tree.add(path, Path::new(SNAPSHOT).join(&source.path)).map_err(cannot("mount", path))?;
-        let mut content =
-            BackupContent { path: source.path.clone(), files: 0, bytes: 0, user: source.user, dumps: Vec::new() };
-        for dump in self.dumps.iter().filter(|dump| dump.location == source.location) {
-            content.bytes += self.add_dump(source, dump).map_err(cannot("add the dump of", path))?;
-            content.files += 1;
-            content.dumps.push(dump.database.clone());
+        let mut content = BackupContent {
+            path: source.path.clone(),
+            files: 0,
+            bytes: 0,
+            user: source.user,
+            dumps: Vec::new(),
+            left_out: Vec::new(),
+        };
+        for server in self.found.servers.iter().filter(|server| server.location == source.location) {
+            let folder: PathBuf = Path::new(&source.path).join(&server.database.folder).components().collect();
+            match &server.handling {
+                Handling::Dumped(dump) => {
+                    content.bytes += self.add_dump(&folder, dump).map_err(cannot("add the dump of", path))?;
+                    content.files += 1;
+                    content.dumps.push(server.database.clone());
+                }
+                Handling::LeftOut => content.left_out.push(server.database.clone()),
+                Handling::Stopped => continue,
+            }
+            self.hide(&folder).map_err(cannot("leave out the server in", path))?;
         }
         let inventory = scan::inventory(&in_snapshot).map_err(cannot("read", path))?;
         content.files += inventory.files;
@@ -176,12 +233,11 @@ impl<'a> Snapshot<'a> {
         Ok(())
     }
 
-    /// Adds a dump with its server's settings, and hides that server's files. Returns the size of the dump.
-    fn add_dump(&mut self, source: &DataSource, dump: &DumpFile) -> io::Result<u64> {
-        let relative: PathBuf = Path::new(&source.path).join(&dump.database.folder).components().collect();
-        let folder = self.tree.root().join(SNAPSHOT).join(&relative);
+    /// Adds a dump with its server's settings, and returns its size. `relative`: the server's folder in the snapshot.
+    fn add_dump(&self, relative: &Path, dump: &Path) -> io::Result<u64> {
+        let folder = self.tree.root().join(SNAPSHOT).join(relative);
         let owner = folder.symlink_metadata()?;
-        let target = Path::new(SNAPSHOT).join(DUMPS).join(&relative);
+        let target = Path::new(SNAPSHOT).join(DUMPS).join(relative);
         for entry in fs::read_dir(&folder)? {
             let entry = entry?;
             let path = entry.path();
@@ -190,17 +246,23 @@ impl<'a> Snapshot<'a> {
                 self.tree.add(&path, target.join(SETTINGS).join(entry.file_name()))?;
             }
         }
-        fs::set_permissions(&dump.path, Permissions::from_mode(0o600))?;
-        chown(&dump.path, Some(owner.uid()), Some(owner.gid()))?;
-        self.tree.add(&dump.path, target.join(DUMP_FILE))?;
+        fs::set_permissions(dump, Permissions::from_mode(0o600))?;
+        chown(dump, Some(owner.uid()), Some(owner.gid()))?;
+        self.tree.add(dump, target.join(DUMP_FILE))?;
+        Ok(dump.metadata()?.len())
+    }
 
+    /// Covers the files of a server with an empty folder.
+    fn hide(&mut self, relative: &Path) -> io::Result<()> {
+        let folder = self.tree.root().join(SNAPSHOT).join(relative);
+        let owner = folder.symlink_metadata()?;
         let empty = self.copies.join(format!("empty-{}", self.emptied.len()));
         fs::create_dir(&empty)?;
         chown(&empty, Some(owner.uid()), Some(owner.gid()))?;
         fs::set_permissions(&empty, owner.permissions())?;
         self.tree.cover(&folder, &empty)?;
         self.emptied.push(folder.to_string_lossy().into_owned());
-        Ok(dump.path.metadata()?.len())
+        Ok(())
     }
 
     /// Hides `in_snapshot` behind a copy of `live`. `false`: SQLite cannot copy it, so it is backed up like any file.
@@ -210,6 +272,7 @@ impl<'a> Snapshot<'a> {
         fchown(&file, Some(metadata.uid()), Some(metadata.gid()))?;
         if sqlite::copy(self.tree, live, metadata, &copy).is_err() {
             fs::remove_file(&copy)?;
+            self.uncopied.push(in_snapshot.to_owned());
             return Ok(false);
         }
         file.set_permissions(metadata.permissions())?;

@@ -1,8 +1,8 @@
 //! Carries out one step for the backups of the cluster itself, and records its result.
 
-use super::{repository, step};
+use super::{claim, repository, step};
 use crate::client::{access, dispatch};
-use crate::error::{OrderError, in_repository};
+use crate::error::{OrderError, RepositoryError, in_repository};
 use crate::order::{Operation, Order, Outcome};
 use regrow_agent::Agent;
 use regrow_control::features::data_backup::cluster::ClusterStep;
@@ -12,15 +12,17 @@ use regrow_node::clock::now;
 
 pub(super) async fn run(agent: Agent, due: ClusterStep) {
     tracing::debug!("cluster: step {:?} on node/{}, in {}", due.work.step(), due.node, due.repository.name);
-    let result = match &due.work {
-        StepDetails::Take { parent } => {
-            take(&agent, &due, parent.clone()).await.map_err(in_repository(&due.repository))
-        }
-        StepDetails::Verify(backup) => verify(&agent, &due, backup).await.map_err(in_repository(&due.repository)),
-        StepDetails::Prune(expired) => step::prune(&agent, &due.node, &due.repository, expired).await,
-    };
-    let result = result.unwrap_or_else(|error| step::failure(&error));
+    let result = carry_out(&agent, &due).await.unwrap_or_else(|error| step::failure(&error));
     step::record(&agent, Request::ReportOfCluster(due, result)).await;
+}
+
+async fn carry_out(agent: &Agent, due: &ClusterStep) -> Result<StepResult, RepositoryError> {
+    claim::check(agent, &due.node, &due.repository).await?;
+    match &due.work {
+        StepDetails::Take { parent } => take(agent, due, parent.clone()).await.map_err(in_repository(&due.repository)),
+        StepDetails::Verify(backup) => verify(agent, due, backup).await.map_err(in_repository(&due.repository)),
+        StepDetails::Prune(expired) => step::prune(agent, &due.node, &due.repository, expired).await,
+    }
 }
 
 async fn take(agent: &Agent, due: &ClusterStep, parent: Option<String>) -> Result<StepResult, OrderError> {
@@ -48,8 +50,12 @@ async fn take(agent: &Agent, due: &ClusterStep, parent: Option<String>) -> Resul
 /// The snapshot of the store was read completely before it was backed up, so the hashes of the files are enough.
 async fn verify(agent: &Agent, due: &ClusterStep, backup: &DataBackup) -> Result<StepResult, OrderError> {
     let at = now();
-    let operation =
-        Operation::Verify { backup: backup.id.clone(), contents: backup.contents.clone(), containers: Vec::new() };
+    let operation = Operation::Verify {
+        backup: backup.id.clone(),
+        contents: backup.contents.clone(),
+        containers: Vec::new(),
+        opener: None,
+    };
     let (integrity, problem) = match dispatch::operate(agent, &due.node, &due.repository, operation).await {
         Ok(_) => (Integrity::Intact, None),
         Err(error @ OrderError::Damaged(_)) => (Integrity::Damaged, Some(error.to_string())),

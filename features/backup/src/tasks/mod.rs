@@ -1,5 +1,6 @@
 //! The background tasks.
 
+mod claim;
 mod cluster;
 mod images;
 pub(crate) mod leader;

@@ -34,7 +34,7 @@ pub(super) async fn first_pass(agent: &Agent, restore: &Restore) -> Result<Vec<F
         repository::prepare(agent, maintainer, &part.node, &part.repository, true).await?;
         let taken =
             snapshot::take(agent, &slot, &part.repository, parent, CopyMode::Plain { first_pass: None }).await?;
-        snapshot::expire(agent, &slot, &part.repository, &taken).await?;
+        snapshot::expire(agent, &slot, &part.repository, &taken.id).await?;
         fetch(agent, restore, part, &taken, FetchMode::Fresh).await?;
         passes.push(FirstPass { slot, taken });
     }
@@ -60,7 +60,7 @@ async fn catch_up(
     let taken_at = now();
     let mode = CopyMode::Plain { first_pass: Some(first.taken.began) };
     let taken = snapshot::take(agent, &first.slot, &part.repository, Some(first.taken.id.clone()), mode).await?;
-    snapshot::expire(agent, &first.slot, &part.repository, &taken).await?;
+    snapshot::expire(agent, &first.slot, &part.repository, &taken.id).await?;
     if taken.changed_meanwhile {
         return Err(OrderError::StillWritten);
     }

@@ -20,7 +20,7 @@ pub(super) async fn take(
     mode: CopyMode,
 ) -> Result<TakenSnapshot, OrderError> {
     check_data(agent, slot).await?;
-    let operation = Operation::Take { sources: slot.sources.clone(), parent, mode };
+    let operation = Operation::Take { sources: slot.sources.clone(), parent, mode, tag: None };
     let mut outcome = dispatch::operate(agent, &slot.node, repository, operation.clone()).await;
     // A prune that was killed has left its lock.
     if matches!(outcome, Err(OrderError::Locked)) {
@@ -34,6 +34,13 @@ pub(super) async fn take(
         Outcome::Taken(taken) if is_valid(&taken) => taken,
         _ => return Err(OrderError::Node { node: slot.node.clone(), why: "it names no snapshot".to_owned() }),
     };
+    if let Some(first) = &taken.replaces {
+        expire(agent, slot, repository, first).await?;
+    }
+    if let Some(flaw) = taken.flaw {
+        expire(agent, slot, repository, &taken.id).await?;
+        return Err(flaw);
+    }
     let contents = slot.sources.iter().filter_map(|source| {
         let reported = taken.contents.get(&source.location)?.clone();
         Some((source.location.clone(), BackupContent { path: source.path.clone(), user: source.user, ..reported }))
@@ -46,13 +53,13 @@ pub(super) async fn expire(
     agent: &Agent,
     slot: &DataSlot,
     repository: &RepositoryAddress,
-    taken: &TakenSnapshot,
+    id: &str,
 ) -> Result<(), OrderError> {
     let snapshot = TemporarySnapshot {
         instance: slot.id.clone(),
         app: slot.app.clone(),
         repository: repository.clone(),
-        id: taken.id.clone(),
+        id: id.to_owned(),
     };
     access::record(agent, Request::Expire(snapshot)).await
 }
@@ -64,8 +71,10 @@ async fn check_data(agent: &Agent, slot: &DataSlot) -> Result<(), OrderError> {
 }
 
 fn is_valid(taken: &TakenSnapshot) -> bool {
-    let is_id = taken.id.len() == SNAPSHOT_ID_LENGTH && taken.id.bytes().all(|byte| byte.is_ascii_hexdigit());
+    let is_id = |id: &String| id.len() == SNAPSHOT_ID_LENGTH && id.bytes().all(|byte| byte.is_ascii_hexdigit());
     let stays_inside =
         |dump: &DatabaseFolder| Path::new(&dump.folder).components().all(|part| matches!(part, Component::Normal(_)));
-    is_id && taken.contents.values().flat_map(|content| &content.dumps).all(stays_inside)
+    is_id(&taken.id)
+        && taken.replaces.iter().all(is_id)
+        && taken.contents.values().flat_map(|content| &content.dumps).all(stays_inside)
 }

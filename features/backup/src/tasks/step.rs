@@ -1,6 +1,6 @@
 //! Carries out one step for one slot, and records its result.
 
-use super::{take, verify};
+use super::{claim, take, verify};
 use crate::client::{access, dispatch};
 use crate::error::{RepositoryError, in_repository};
 use crate::order::Operation;
@@ -17,14 +17,18 @@ pub(super) const RECORD_RETRY: Backoff = Backoff::secs(1, 10);
 pub(super) async fn run(agent: Agent, due: DueStep) {
     let step = due.work.step();
     tracing::debug!("{}: step {step:?} on node/{}, in {}", due.slot.id, due.node(), due.repository.name);
-    let result = match &due.work {
-        StepDetails::Take { parent } => take::run(&agent, &due, parent.clone()).await,
-        StepDetails::Verify(backup) => verify::run(&agent, &due, backup).await,
-        StepDetails::Prune(expired) => prune(&agent, due.node(), &due.repository, expired).await,
-    };
-    let result = result.unwrap_or_else(|error| failure(&error));
+    let result = carry_out(&agent, &due).await.unwrap_or_else(|error| failure(&error));
     let report = StepReport { instance: due.slot.id, app: due.slot.app, step, request: due.request, result };
     record(&agent, Request::Report(report)).await;
+}
+
+async fn carry_out(agent: &Agent, due: &DueStep) -> Result<StepResult, RepositoryError> {
+    claim::check(agent, due.maintainer(), &due.repository).await?;
+    match &due.work {
+        StepDetails::Take { parent } => take::run(agent, due, parent.clone()).await,
+        StepDetails::Verify(backup) => verify::run(agent, due, backup).await,
+        StepDetails::Prune(expired) => prune(agent, due.node(), &due.repository, expired).await,
+    }
 }
 
 pub(super) async fn prune(

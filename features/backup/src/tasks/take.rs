@@ -4,7 +4,7 @@ use super::relay::RelayTransfer;
 use super::{POLL, STOPPED_TIME_MAX, repository, snapshot};
 use crate::client::access;
 use crate::error::{OrderError, RepositoryError, in_repository};
-use crate::order::{CopyMode, TakenSnapshot, Undumped};
+use crate::order::{CopyMode, TakenSnapshot};
 use regrow_agent::Agent;
 use regrow_control::features::data_backup::method::BackupMethod;
 use regrow_control::features::data_backup::schedule::DueStep;
@@ -62,20 +62,14 @@ async fn make(agent: &Agent, due: &DueStep, parent: Option<String>) -> Result<Ma
     let stops = method(agent, due).await?.stops;
     let made = if stops.is_empty() { live(agent, due, parent).await } else { stopped(agent, due, parent, stops).await };
     let NewBackup { taken, at, not_stopped } = made?;
-    let problem = match (not_stopped, &taken.undumped) {
-        (Some(why), _) => Some(format!("it cannot stop now, so its data was copied while it ran: {why}")),
-        (None, Some(Undumped { engine, failure: Some(why) })) => Some(format!(
-            "the dump of {engine} has failed, so only its files were copied; fix that, or set `backup: stop`: {why}"
-        )),
-        (None, Some(_) | None) => None,
-    };
+    let problem = not_stopped.map(|why| format!("it cannot stop now, so its data was copied while it ran: {why}"));
     let backup = DataBackup {
         id: taken.id,
         at,
         node: due.slot.node.clone(),
         contents: taken.contents,
         changed_meanwhile: taken.changed_meanwhile,
-        copied_database: taken.undumped.filter(|_| taken.changed_meanwhile).map(|undumped| undumped.engine),
+        copied_database: None,
         is_manual: due.request.is_some(),
         precedes_loss: Default::default(),
         verification: None,
@@ -104,10 +98,16 @@ async fn stopped(
 ) -> Result<NewBackup, OrderError> {
     let mode = CopyMode::Plain { first_pass: None };
     let first = snapshot::take(agent, &due.slot, &due.repository, parent, mode).await?;
-    snapshot::expire(agent, &due.slot, &due.repository, &first).await?;
+    snapshot::expire(agent, &due.slot, &due.repository, &first.id).await?;
     let stop = Request::Stop(due.slot.id.clone(), instances.clone());
     if let Err(why) = wait_for_turn(agent, &stop).await {
-        return Ok(NewBackup { not_stopped: Some(why), ..live(agent, due, Some(first.id)).await? });
+        return match live(agent, due, Some(first.id)).await {
+            Ok(backup) => Ok(NewBackup { not_stopped: Some(why), ..backup }),
+            Err(OrderError::RunningDatabase { engine, .. }) => {
+                Err(OrderError::NotStopped { engine, why: Box::new(why) })
+            }
+            Err(error) => Err(error),
+        };
     }
 
     let second_pass = async {

@@ -76,6 +76,14 @@ impl MachineFlags {
         tokio::task::spawn_blocking(|| confirm("Go ahead?")).await.map_err(Failure::failed)?
     }
 
+    /// The same for a change that a script must not make by accident.
+    pub(super) async fn confirm_explicitly(&self) -> Result<(), Failure> {
+        if !self.yes && !can_ask() {
+            return Err(Failure::new(Code::Refused, "there is no terminal to confirm the plan: add --yes"));
+        }
+        self.confirm().await
+    }
+
     /// With absolute paths, because a context keeps them.
     fn ssh_arguments(&self) -> Vec<String> {
         let absolute = |path: &Option<PathBuf>| Some(std::path::absolute(path.as_ref()?).ok()?.display().to_string());

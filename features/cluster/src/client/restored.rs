@@ -76,7 +76,8 @@ impl<'a> RestoredFiles<'a> {
         if let Some(error) = restored_store::secrets_error(&engine, &masters).await.map_err(failed)? {
             return Err(locked(&error));
         }
-        forget_machines(&engine, self.request).await?;
+        let generation = self.request.source.next_generation(&self.machine.data, &self.request.backup).await?;
+        forget_machines(&engine, self.request, generation).await?;
         self.create_keys(node)?;
         issued::retire_nodes(&engine, &self.machine.staging).await.map_err(Failure::failed)?;
         engine.close();
@@ -119,11 +120,13 @@ impl<'a> RestoredFiles<'a> {
     }
 }
 
-async fn forget_machines(engine: &Engine, request: &ClusterRestore) -> Result<(), Failure> {
+async fn forget_machines(engine: &Engine, request: &ClusterRestore, generation: u32) -> Result<(), Failure> {
     let (view, keys) = read_records(engine).await?;
-    for mut change in recovery::changes(view, keys, &request.backup.manifest.cluster, &request.source.location) {
+    let summary = &request.backup.manifest.cluster;
+    for mut change in recovery::changes(view, keys, summary, &request.source.location, generation) {
         if let (Change::Put(Record::Cluster(cluster)), Some(name)) = (&mut change, &request.new_name) {
             cluster.name = name.clone();
+            cluster.is_drill = true;
         }
         let key = change.key().to_string();
         match change {

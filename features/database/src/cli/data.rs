@@ -63,8 +63,8 @@ pub(super) struct Export {
 /// Replace the data with a dump, or with that of another server
 ///
 /// PostgreSQL takes what pg_dump writes, as SQL or with -Fc or -Ft, also with gzip. The app becomes the owner of
-/// all of it. The present data serves until the dump is loaded, and stays if that fails.
-/// An empty Valkey takes the keys of a running Redis or Valkey.
+/// all of it, and keeps the sort order, search_path and time zone. The present data serves until the dump is loaded,
+/// and stays if that fails. An empty Valkey takes the keys of a running Redis or Valkey, or of an RDB file.
 ///
 /// Examples:
 ///   regrow db import shop.dump
@@ -82,17 +82,25 @@ pub(super) struct Import {
     /// The database. Default: the app's only one, or its only PostgreSQL
     #[arg(long, value_name = "NAME")]
     pub(super) into: Option<Name>,
+    /// For row-level security: the role that the app had on the other server, or `owner`. Repeat it for that role's groups
+    #[arg(long, value_name = "ROLE")]
+    old_role: Vec<String>,
+    /// Accept any certificate of the other Redis, as Heroku's needs it
+    #[arg(long, requires = "from_env")]
+    insecure: bool,
     #[command(flatten)]
     consent: Consent,
 }
 
 /// Return a PostgreSQL to an earlier moment
 ///
-/// The present data serves until the earlier data is ready. `regrow db ls` shows how far the backups reach back.
+/// The present data serves until the earlier data is ready. `regrow db ls` shows the moments that can be restored.
+/// With --table, the database only gets back a dropped table or its deleted rows, and keeps all later commits.
 ///
 /// Examples:
 ///   regrow db restore --at 10m
 ///   regrow db restore --at "2026-12-23 07:00"
+///   regrow db restore --at 10m --table orders --table order_lines
 #[derive(Args)]
 #[command(verbatim_doc_comment, group = clap::ArgGroup::new("moment").required(true))]
 pub(super) struct Restore {
@@ -101,6 +109,9 @@ pub(super) struct Restore {
     /// A time, or an age such as 2h
     #[arg(long, value_name = "TIME", group = "moment")]
     at: Option<String>,
+    /// Only add what this table had then, and lacks now. It can be repeated
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["latest", "empty"])]
+    table: Vec<String>,
     /// To the last commit in the archive
     #[arg(long, group = "moment")]
     latest: bool,
@@ -170,6 +181,8 @@ impl Export {
 impl Import {
     pub(super) async fn run(&self, database: SelectedDatabase<'_>) -> Result<(), Failure> {
         let mut command = ManagerCommand::of(Operation::Import);
+        command.arguments.extend(self.old_role.iter().map(|role| format!("--old-role={role}")));
+        command.arguments.extend(self.insecure.then(|| "--insecure".to_owned()));
         if let Some(variable) = &self.from_env {
             let unset = |_| Failure::usage("--from-env needs the name of a variable that is set and exported");
             command.environment.insert(SOURCE_VARIABLE.to_owned(), std::env::var(variable).map_err(unset)?);
@@ -191,6 +204,7 @@ impl Restore {
     pub(super) async fn run(&self, database: SelectedDatabase<'_>) -> Result<(), Failure> {
         database.require_postgres()?;
         let (command, data) = match self.at.as_deref().map(past_time).transpose()? {
+            Some(at) if !self.table.is_empty() => return self.restore_tables(database, at).await,
             Some(at) => (ManagerCommand::of(Operation::Restore(Some(at))), format!("the data of {}", at.utc())),
             None if self.latest => {
                 (ManagerCommand::of(Operation::Restore(None)), "the newest data of its archive".to_owned())
@@ -200,6 +214,15 @@ impl Restore {
         let group = database.status.group.clone();
         self.consent.ask(&format!("This replaces all data of {group} with {data}. {WAY_BACK}"))?;
         switch(database, command, &format!("{group} serves {data}.")).await
+    }
+
+    async fn restore_tables(&self, database: SelectedDatabase<'_>, at: Time) -> Result<(), Failure> {
+        let tables = self.table.join(", ");
+        self.consent
+            .ask(&format!("This adds all rows that {tables} had at {}, and that are missing now.", at.utc()))?;
+        let mut command = ManagerCommand::of(Operation::Restore(Some(at)));
+        command.arguments.extend(self.table.iter().map(|table| format!("--table={table}")));
+        database.run(command).await
     }
 }
 

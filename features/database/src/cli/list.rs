@@ -1,8 +1,8 @@
 use clap::Args;
 use regrow_client::clock::now;
 use regrow_client::exit::{Failure, plain, print, print_json};
-use regrow_control::features::app::DeployDetails;
-use regrow_control::features::database::DatabaseStatus;
+use regrow_control::features::app::{DeployDetails, Progress};
+use regrow_control::features::database::{DatabaseInstallation, DatabaseStatus};
 use regrow_model::Time;
 use regrow_model::spec::Engine;
 use regrow_text::counted;
@@ -27,13 +27,26 @@ impl List {
             return print_json(all);
         }
         if all.is_empty() {
-            return print(&format!(
-                "{} has no database. `regrow db add postgres` adds one.\n",
-                app.status.shown_name()
-            ));
+            return print(&format!("{}\n", why_none(app)));
         }
-        print(&String::from_iter(all.iter().map(|database| described(database, now()))))
+        let mut text = String::from_iter(all.iter().map(|database| described(database, now())));
+        text.extend(installation(app).map(|line| line + "\n"));
+        print(&text)
     }
+}
+
+/// For an app without a database.
+pub(super) fn why_none(app: &DeployDetails) -> String {
+    let name = app.status.shown_name();
+    installation(app).unwrap_or_else(|| match app.status.state {
+        Progress::Deploying => format!("{name} has no database yet. A release is under way: see `regrow status`."),
+        _ => format!("{name} has no database. `regrow db add postgres` adds one."),
+    })
+}
+
+fn installation(app: &DeployDetails) -> Option<String> {
+    let DatabaseInstallation { group, step } = app.installation.as_ref()?;
+    Some(format!("The programs of {group} are being installed: {step}."))
 }
 
 fn described(database: &DatabaseStatus, now: Time) -> String {

@@ -119,10 +119,10 @@ pub(super) async fn release(
 
 fn find<'a>(app: &'a DeployDetails, name: Option<&Name>) -> Result<&'a DatabaseStatus, Failure> {
     let all = &app.managed_databases;
-    let app = app.status.shown_name();
     if all.is_empty() {
-        return Err(Failure::new(Code::NotFound, format!("{app} has no database: `regrow db add postgres` adds one")));
+        return Err(Failure::new(Code::NotFound, super::list::why_none(app)));
     }
+    let app = app.status.shown_name();
     let names = Vec::from_iter(all.iter().map(|database| database.name.as_str())).join(", ");
     if let Some(name) = name {
         let named = all.iter().find(|database| database.name == *name || database.group == *name);

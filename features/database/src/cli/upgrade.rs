@@ -5,7 +5,7 @@ use clap::Args;
 use regrow_client::exit::{Failure, print, say};
 use regrow_model::database::{DatabaseChange, DatabaseOrigin};
 
-/// Install the newest minor release, or convert to a newer major version
+/// Install the minor release that this Regrow has, or convert to a newer major version
 ///
 /// For a minor release, the replicas are replaced first, and one of them takes over.
 /// For a major version, PostgreSQL stops while a copy of its data is converted. If that fails, the old
@@ -13,7 +13,7 @@ use regrow_model::database::{DatabaseChange, DatabaseOrigin};
 ///
 /// Examples:
 ///   regrow db upgrade
-///   regrow db upgrade --to 17
+///   regrow db upgrade --to 18
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
 pub(super) struct Upgrade {

@@ -14,6 +14,8 @@ pub(crate) struct Backup {
     pub(crate) is_full: bool,
     pub(crate) began: Time,
     pub(crate) ended: Time,
+    /// The name of the first segment of the write-ahead log that it needs.
+    pub(crate) first_segment: String,
     /// The primary had pages with wrong checksums, and so has this backup.
     pub(crate) has_damaged_pages: bool,
 }

@@ -1,6 +1,8 @@
 //! Reads a dump of PostgreSQL before it is loaded.
 
-use std::collections::BTreeSet;
+use super::locale;
+use super::source_settings::SourceSetting;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The variable with the URL of the server that `import` reads, so that its password is in no list of processes.
 pub const SOURCE_VARIABLE: &str = "REGROW_IMPORT_URL";
@@ -20,6 +22,20 @@ const NO_ROLES: [&str; 4] = ["PUBLIC", "CURRENT_USER", "CURRENT_ROLE", "SESSION_
 const COMPRESSIONS: [(&[u8], &str); 4] =
     [(b"\x28\xb5\x2f\xfd", "unzstd"), (b"\xfd7zXZ\0", "unxz"), (b"BZh", "bunzip2"), (b"PK\x03\x04", "unzip")];
 const UTF_16_MARKS: [&[u8]; 2] = [b"\xff\xfe", b"\xfe\xff"];
+/// Names by which a dump of one schema shows that it needs an extension, which it does not create.
+const EXTENSION_MARKS: [(&str, &str); 10] = [
+    (".citext", "citext"),
+    (".hstore", "hstore"),
+    (".ltree", "ltree"),
+    (".vector", "vector"),
+    (".geometry", "postgis"),
+    (".geography", "postgis"),
+    (".gin_trgm_ops", "pg_trgm"),
+    (".gist_trgm_ops", "pg_trgm"),
+    (".uuid_generate_v4", "uuid-ossp"),
+    (".gen_random_bytes", "pgcrypto"),
+];
+const SETTINGS_MAX: usize = 1_000;
 const ROLES_MAX: usize = 1_000;
 const EXTENSIONS_MAX: usize = 1_000;
 
@@ -38,6 +54,21 @@ pub(crate) struct DumpScan {
     pub(crate) roles: BTreeSet<String>,
     /// The extensions that it creates, without quotes.
     pub(crate) extensions: BTreeSet<String>,
+    /// The extensions whose names it uses, each with its schema as SQL.
+    used_extensions: BTreeMap<&'static str, String>,
+    /// The extensions for whose names it has objects of its own, such as a table `vector`.
+    shadowed_extensions: BTreeSet<&'static str>,
+    /// The schemas that it creates, as SQL.
+    pub(crate) schemas: BTreeSet<String>,
+    /// Its `CREATE DATABASE`.
+    pub(crate) database: Option<String>,
+    /// The owner of that database, as SQL.
+    pub(crate) owner: Option<String>,
+    pub(crate) settings: Vec<SourceSetting>,
+    /// The first collation in it that depends on the C library.
+    pub(crate) system_collation: Option<String>,
+    /// It has dropped the schema `public` after some of its own statements.
+    lacks_public: bool,
     /// It has created something other than its database.
     has_objects: bool,
     is_of_pg_dump: bool,
@@ -69,6 +100,10 @@ pub(crate) enum DumpError {
          `pg_dump -Fc --schema public`"
     )]
     Extensions(String),
+    #[error(
+        "the dump needs PostGIS: add `postgis` to the database's `extensions`, or run `regrow db add postgres --extension postgis`"
+    )]
+    Postgis,
     #[error("the dump is compressed: unpack it with `{0}` first")]
     Compressed(&'static str),
     #[error("the dump is in UTF-16: PowerShell's `>` converts and damages it, so make it with `pg_dump --file`")]
@@ -113,8 +148,13 @@ impl DumpScan {
             return LineUse::Run;
         }
         if self.is_for_other_server(line) {
+            self.note_database(line);
             return LineUse::Skip;
         }
+        if self.repeats_public(line) || is_unknown_to_older_servers(line) {
+            return LineUse::Skip;
+        }
+        self.note_names(line);
         self.is_in_rows = line.starts_with("COPY ") && line.ends_with(" FROM stdin;");
         self.is_of_pg_dump |= line == "-- PostgreSQL database dump";
         self.has_trailer |= line == "-- PostgreSQL database dump complete";
@@ -131,6 +171,64 @@ impl DumpScan {
         LineUse::Run
     }
 
+    /// The extensions that a dump of single schemas needs, each with its schema.
+    pub(crate) fn implied_extensions(&self) -> BTreeMap<&'static str, &str> {
+        let is_implied = |name: &&str| self.extensions.is_empty() && !self.shadowed_extensions.contains(name);
+        let implied = self.used_extensions.iter().filter(|(name, _)| is_implied(name));
+        implied.map(|(name, schema)| (*name, schema.as_str())).collect()
+    }
+
+    pub(crate) fn database_is_called(&self, name: &str) -> bool {
+        self.database.as_ref().is_some_and(|statement| statement.starts_with(&format!("CREATE DATABASE {name} ")))
+    }
+
+    fn note_database(&mut self, line: &str) {
+        if line.starts_with("CREATE DATABASE ") {
+            self.database = Some(line.to_owned());
+        } else if let Some(setting) = SourceSetting::of(line) {
+            if self.settings.len() < SETTINGS_MAX {
+                self.settings.push(setting);
+            }
+        } else if line.starts_with("ALTER DATABASE ")
+            && let Some((_, owner)) = line.rsplit_once(" OWNER TO ")
+        {
+            self.owner = identifier_at_start(owner).map(str::to_owned);
+        }
+    }
+
+    fn note_names(&mut self, line: &str) {
+        if line.starts_with("--") || line.starts_with("INSERT ") {
+            return;
+        }
+        if self.system_collation.is_none() {
+            self.system_collation = locale::system_collation(line);
+        }
+        if self.schemas.len() < EXTENSIONS_MAX {
+            self.schemas.extend(line.strip_prefix("CREATE SCHEMA ").and_then(identifier_at_start).map(str::to_owned));
+        }
+        for (mark, extension) in EXTENSION_MARKS {
+            let Some((before, after)) = line.split_once(mark) else { continue };
+            if after.starts_with(is_in_identifier) {
+                continue;
+            }
+            let (statement, schema) = before.rsplit_once(|c| !is_in_identifier(c)).unwrap_or(("", before));
+            let defines = ["TABLE", "VIEW", "TYPE", "DOMAIN", "FUNCTION"].iter().any(|kind| statement.ends_with(kind));
+            if defines {
+                self.shadowed_extensions.insert(extension);
+            } else if schema == "public" || schema.contains("ext") {
+                self.used_extensions.entry(extension).or_insert_with(|| schema.to_owned());
+            }
+        }
+    }
+
+    /// An empty database has the schema `public`, and a dump of that schema alone creates it.
+    fn repeats_public(&mut self, line: &str) -> bool {
+        if starts_with(line, "DROP SCHEMA ") && (line.ends_with(" public;") || line.ends_with(" public CASCADE;")) {
+            self.lacks_public = true;
+        }
+        line == "CREATE SCHEMA public;" && !std::mem::take(&mut self.lacks_public)
+    }
+
     /// The lines that `pg_dump --create` and `--clean` add. Nearly all come before the first object.
     fn is_for_other_server(&self, line: &str) -> bool {
         let starts_with_any = |starts: &[&str]| starts.iter().any(|start| starts_with(line, start));
@@ -139,18 +237,22 @@ impl DumpScan {
         if self.has_objects {
             return is_whole && is_grant;
         }
-        // The one schema that an empty database has.
-        let drops = starts_with(line, "DROP ") && !line.ends_with(" public;") && !line.ends_with(" public CASCADE;");
+        let drops = starts_with(line, "DROP ");
         let creates = starts_with_any(&["CREATE DATABASE ", "COMMENT ON DATABASE "]);
-        let alters = starts_with_any(&["ALTER DATABASE ", "ALTER TABLE "]);
+        let alters = starts_with_any(&["ALTER DATABASE ", "ALTER TABLE "])
+            || starts_with(line, "ALTER ROLE ") && line.contains(" IN DATABASE ");
         is_connect(line) || is_whole && (is_grant || drops || creates || alters)
     }
 
     /// `available`: the extensions of the server.
     pub(crate) fn check_extensions(&self, available: &BTreeSet<&str>) -> Result<(), DumpError> {
-        let missing =
-            Vec::from_iter(self.extensions.iter().map(String::as_str).filter(|name| !available.contains(name)));
-        if missing.is_empty() { Ok(()) } else { Err(DumpError::Extensions(missing.join(", "))) }
+        let needed = self.extensions.iter().map(String::as_str).chain(self.implied_extensions().into_keys());
+        let missing = Vec::from_iter(needed.filter(|name| !available.contains(name)));
+        match missing[..] {
+            [] => Ok(()),
+            _ if missing.contains(&"postgis") => Err(DumpError::Postgis),
+            _ => Err(DumpError::Extensions(missing.join(", "))),
+        }
     }
 
     pub(crate) fn check(&self) -> Result<(), DumpError> {
@@ -169,6 +271,15 @@ impl DumpScan {
 /// In any case of the letters.
 fn starts_with(line: &str, start: &str) -> bool {
     line.get(..start.len()).is_some_and(|head| head.eq_ignore_ascii_case(start))
+}
+
+/// pg_dump writes it from version 17 on. It only turns a limit off.
+fn is_unknown_to_older_servers(line: &str) -> bool {
+    line == "SET transaction_timeout = 0;"
+}
+
+fn is_in_identifier(c: char) -> bool {
+    c.is_ascii_alphanumeric() || c == '_'
 }
 
 fn is_connect(line: &str) -> bool {
@@ -197,7 +308,7 @@ fn roles_at_start(mut text: &str) -> Vec<String> {
 fn identifier_at_start(text: &str) -> Option<&str> {
     let length = match text.strip_prefix('"') {
         Some(quoted) => quoted.find('"').filter(|length| *length > 0)? + 2,
-        None => text.find(|c: char| !c.is_ascii_alphanumeric() && c != '_').unwrap_or(text.len()),
+        None => text.find(|c| !is_in_identifier(c)).unwrap_or(text.len()),
     };
     Some(&text[..length]).filter(|word| !word.is_empty())
 }
@@ -267,11 +378,14 @@ mod tests {
             ("SET row_security = off;", LineUse::Run),
             ("ALTER TABLE ONLY public.orders DROP CONSTRAINT orders_pkey;", LineUse::Skip),
             ("DROP TABLE public.orders;", LineUse::Skip),
-            ("DROP SCHEMA public;", LineUse::Run),
+            ("DROP SCHEMA public;", LineUse::Skip),
+            ("CREATE SCHEMA public;", LineUse::Skip),
             ("create table orders ();", LineUse::Run),
             ("ALTER TABLE orders ADD id integer;", LineUse::Run),
             ("DROP TABLE orders;", LineUse::Run),
             ("GRANT ALL ON DATABASE shop TO owner;", LineUse::Skip),
+            ("DROP SCHEMA public CASCADE;", LineUse::Run),
+            ("CREATE SCHEMA public;", LineUse::Run),
         ] {
             assert_eq!(scan.read_line(line), expected, "{line}");
         }
@@ -282,9 +396,18 @@ mod tests {
     fn all_missing_extensions_are_named() {
         let found = scan(
             "CREATE EXTENSION IF NOT EXISTS \"uuid-ossp\" WITH SCHEMA public;\n\
-             CREATE EXTENSION IF NOT EXISTS postgis;\nCREATE EXTENSION IF NOT EXISTS pgsodium;\n",
+             CREATE EXTENSION IF NOT EXISTS pg_net;\nCREATE EXTENSION IF NOT EXISTS pgsodium;\n",
         );
-        let missing = DumpError::Extensions("pgsodium, postgis".to_owned());
+        let missing = DumpError::Extensions("pg_net, pgsodium".to_owned());
         assert_eq!(found.check_extensions(&["uuid-ossp"].into()), Err(missing));
+    }
+
+    #[test]
+    fn a_dump_of_one_schema_shows_its_extensions_by_their_names() {
+        let found = scan(
+            "CREATE TABLE public.vector (\n    email heroku_ext.citext,\n    tags public.hstore_like\n);\n\
+             CREATE VIEW public.v AS SELECT shapes.geometry FROM public.vector;\n",
+        );
+        assert_eq!(found.implied_extensions(), [("citext", "heroku_ext")].into());
     }
 }

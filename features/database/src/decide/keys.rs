@@ -6,13 +6,15 @@
 //! | `control/history` | an operation | [`History`] |
 //! | `control/operation` | an operation, with a lease | [`Operation`] |
 //! | `control/stopped/INSTANCE` | that instance | the id of the operation for which it has stopped |
+//! | `control/collations/GENERATION` | an operation, or the primary | the library of ICU that its indexes are sorted by |
 //! | `control/primary` | the primary of a Valkey | its instance |
-//! | `reports/primary`, `reports/archive`, `reports/founding` | the managers | the types of [`super::report`] |
+//! | `reports/primary`, `reports/archive`, `reports/founding`, `reports/loss` | the managers | the types of [`super::report`] |
 //! | `reports/free/INSTANCE` | that instance | the free bytes of its disk |
 //! | `patroni/GENERATION/…` | Patroni | its own state |
 
 use super::history::{GenerationId, History, Operation};
 use super::settings::Settings;
+use regrow_model::database::KEYS;
 use regrow_model::{InstanceId, Name};
 use std::collections::BTreeMap;
 
@@ -30,11 +32,13 @@ pub(crate) struct ControlState {
     pub(crate) operation: Option<Operation>,
     pub(crate) stopped: BTreeMap<InstanceId, GenerationId>,
     pub(crate) primary: Option<InstanceId>,
+    /// By the name of each generation.
+    collations: BTreeMap<String, String>,
 }
 
 impl Keys {
     pub(crate) fn of(database: &Name) -> Keys {
-        Keys { prefix: format!("/databases/{database}/") }
+        Keys { prefix: format!("{KEYS}{database}/") }
     }
 
     pub(crate) fn control(&self) -> String {
@@ -57,6 +61,10 @@ impl Keys {
         self.below(&format!("control/stopped/{instance}"))
     }
 
+    pub(crate) fn collations(&self, generation: GenerationId) -> String {
+        self.below(&format!("control/collations/{generation}"))
+    }
+
     pub(crate) fn primary(&self) -> String {
         self.below("control/primary")
     }
@@ -71,6 +79,10 @@ impl Keys {
 
     pub(crate) fn founding_report(&self) -> String {
         self.below("reports/founding")
+    }
+
+    pub(crate) fn loss_report(&self) -> String {
+        self.below("reports/loss")
     }
 
     pub(crate) fn free_bytes(&self, instance: &InstanceId) -> String {
@@ -99,6 +111,9 @@ impl ControlState {
             "history" => self.history = Some(serde_json::from_slice(value)?),
             "operation" => self.operation = Some(serde_json::from_slice(value)?),
             "primary" => self.primary = Some(serde_json::from_slice(value)?),
+            other if let Some(generation) = other.strip_prefix("collations/") => {
+                self.collations.insert(generation.to_owned(), serde_json::from_slice(value)?);
+            }
             other => {
                 if let Some(instance) = other.strip_prefix("stopped/").and_then(|name| name.parse().ok()) {
                     self.stopped.insert(instance, serde_json::from_slice(value)?);
@@ -106,6 +121,11 @@ impl ControlState {
             }
         }
         Ok(())
+    }
+
+    /// Whether a server with this library of ICU reads the indexes of a generation rightly.
+    pub(crate) fn is_sorted_by(&self, generation: GenerationId, library: &str) -> bool {
+        self.collations.get(&generation.to_string()).is_some_and(|known| known == library)
     }
 
     /// The generation that an instance of PostgreSQL is to run now.

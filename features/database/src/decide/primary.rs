@@ -1,5 +1,7 @@
 //! What the primary of a PostgreSQL concludes from its own figures.
 
+use super::history::GenerationId;
+use super::loss::{ConfirmedLog, OwnLog};
 use super::report::PrimaryReport;
 use regrow_model::{InstanceId, Time};
 use serde::Deserialize;
@@ -13,7 +15,13 @@ const SEGMENT_BYTES: u64 = 16 << 20;
 /// The result of one query.
 #[derive(Default, Deserialize)]
 pub(crate) struct Figures {
+    /// `None`: the app's database was dropped.
     size_bytes: Option<u64>,
+    /// Those that clients other than a superuser can still open.
+    free_connections: i64,
+    log: OwnLog,
+    /// How far each replica that counts for the quorum has replayed the log, the furthest first.
+    voter_positions: Option<Vec<u64>>,
     /// By the name of each client that streams.
     lag_bytes: Option<BTreeMap<String, u64>>,
     unarchived_segments: u64,
@@ -24,6 +32,9 @@ pub(crate) struct Figures {
 /// One round of a primary.
 pub(crate) struct PrimaryRound {
     pub(crate) figures: Figures,
+    pub(crate) generation: GenerationId,
+    /// The number of members that the database is to have.
+    pub(crate) size: u32,
     /// Beyond so many bytes, pgBackRest drops the log that waits for it. `None`: the database has no archive.
     pub(crate) unarchived_bytes_max: Option<u64>,
     /// It has written no report since its promotion.
@@ -31,6 +42,11 @@ pub(crate) struct PrimaryRound {
     /// Patroni counts a replica for the quorum, so that replica has all earlier commits.
     pub(crate) has_voters: bool,
     pub(crate) setup_error: Option<String>,
+}
+
+/// The number of replicas that must have a commit.
+pub(crate) fn confirmations_needed(size: u32) -> u32 {
+    (size / 2).max(1)
 }
 
 impl PrimaryRound {
@@ -44,14 +60,38 @@ impl PrimaryRound {
         let unarchived_bytes = self.stuck_bytes();
         // The former primary may have failed before it had archived all its segments.
         let may_have_gap = unarchived_bytes.is_some() || self.is_first;
+        let lag_bytes = self.replica_lags();
+        let lacks_replicas = lag_bytes.len() + 1 < self.size as usize;
+        let earlier_shortage = if self.is_first { None } else { earlier.lacks_replicas_since };
+        let still_valid = if self.has_lost_commits(earlier) { None } else { earlier.confirmed };
         PrimaryReport {
             size_bytes: self.figures.size_bytes,
-            lag_bytes: self.replica_lags(),
+            lag_bytes,
+            is_missing: self.figures.size_bytes.is_none(),
+            lacks_connections: self.figures.free_connections <= 0,
+            lacks_replicas_since: lacks_replicas.then(|| earlier_shortage.unwrap_or(now)),
+            confirmed: self.confirmed().or(still_valid),
             setup_error: self.setup_error.clone(),
             unarchived_bytes,
             archive_gap_at: if may_have_gap { Some(now) } else { earlier.archive_gap_at },
             ..PrimaryReport::default()
         }
+    }
+
+    /// Whether it lacks a part of the log that the last report has named as confirmed.
+    pub(crate) fn has_lost_commits(&self, earlier: &PrimaryReport) -> bool {
+        let confirmed = earlier.confirmed.filter(|confirmed| confirmed.generation == self.generation);
+        confirmed.is_some_and(|confirmed| self.figures.log.lacks(confirmed))
+    }
+
+    fn confirmed(&self) -> Option<ConfirmedLog> {
+        let needed = confirmations_needed(self.size) as usize;
+        let position = *self.figures.voter_positions.as_ref()?.get(needed - 1)?;
+        self.has_voters.then_some(ConfirmedLog {
+            generation: self.generation,
+            timeline: self.figures.log.timeline,
+            position,
+        })
     }
 
     /// Other clients, such as pg_basebackup, stream too.
@@ -75,7 +115,15 @@ mod tests {
 
     fn round(figures: Figures) -> PrimaryRound {
         let unarchived_bytes_max = Some(10 * SEGMENT_BYTES);
-        PrimaryRound { figures, unarchived_bytes_max, is_first: false, has_voters: false, setup_error: None }
+        PrimaryRound {
+            figures,
+            generation: GenerationId(1),
+            size: 3,
+            unarchived_bytes_max,
+            is_first: false,
+            has_voters: false,
+            setup_error: None,
+        }
     }
 
     fn with_client(name: &str) -> PrimaryRound {
@@ -107,6 +155,24 @@ mod tests {
             assert_eq!(report.unarchived_bytes, is_stuck.then_some(segments * SEGMENT_BYTES));
             assert_eq!(report.archive_gap_at, Some(Time(if is_stuck { 2 } else { 1 })));
         }
+    }
+
+    #[test]
+    fn a_shortage_of_replicas_keeps_its_start_until_a_promotion() {
+        let earlier = PrimaryReport { lacks_replicas_since: Some(Time(1)), ..PrimaryReport::default() };
+        let since = |round: PrimaryRound| round.report(&earlier, Time(2)).lacks_replicas_since;
+        assert_eq!(since(with_client("db-1")), Some(Time(1)));
+        assert_eq!(since(PrimaryRound { is_first: true, ..with_client("db-1") }), Some(Time(2)));
+        assert_eq!(since(PrimaryRound { size: 2, ..with_client("db-1") }), None);
+    }
+
+    #[test]
+    fn a_position_is_confirmed_by_a_whole_quorum() {
+        let position = |size, voters: &[u64]| {
+            let figures = Figures { voter_positions: Some(voters.into()), ..Figures::default() };
+            PrimaryRound { size, has_voters: true, ..round(figures) }.confirmed().map(|confirmed| confirmed.position)
+        };
+        assert_eq!([position(3, &[9, 7]), position(5, &[9, 7]), position(5, &[9])], [Some(9), Some(7), None]);
     }
 
     #[test]

@@ -1,8 +1,9 @@
 //! The managers' reports to the leader, and their sum in the database's record.
 
 use super::history::{GenerationId, History};
+use super::loss::{ConfirmedLog, LossReport};
 use super::settings::{Archive, Settings};
-use regrow_model::database::{DatabaseProblem, DatabaseReport};
+use regrow_model::database::{DatabaseProblem, DatabaseReport, RestorableSpan};
 use regrow_model::limits::truncated_output;
 use regrow_model::{InstanceId, Name, Time};
 use serde::{Deserialize, Serialize};
@@ -13,6 +14,10 @@ use std::time::Duration;
 const FIRST_BACKUP_WITHIN: Duration = Duration::from_secs(3 * 3_600);
 /// One is made each day.
 const BACKUP_AGE_MAX: Duration = Duration::from_secs(30 * 3_600);
+/// A replica that restarts, or follows a new primary, needs less.
+const REPLICA_ABSENCE_MAX: Duration = Duration::from_secs(45);
+/// The record has the newest of them.
+const SPANS_MAX: usize = 10;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -29,6 +34,12 @@ pub(crate) struct PrimaryReport {
     pub(crate) archive_gap_at: Option<Time>,
     /// A Valkey refuses writes beyond this size.
     pub(crate) size_bytes_max: Option<u64>,
+    /// The app's database was dropped.
+    pub(crate) is_missing: bool,
+    /// The app cannot open another connection.
+    pub(crate) lacks_connections: bool,
+    pub(crate) lacks_replicas_since: Option<Time>,
+    pub(crate) confirmed: Option<ConfirmedLog>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,6 +49,7 @@ pub(crate) struct ArchiveReport {
     pub(crate) generation: Option<GenerationId>,
     /// The end of the oldest backup of any generation.
     pub(crate) oldest: Option<Time>,
+    pub(crate) restorable: Vec<RestorableSpan>,
     pub(crate) newest: Option<Time>,
     pub(crate) verified: Option<Time>,
     pub(crate) backup_error: Option<String>,
@@ -54,9 +66,17 @@ pub(crate) struct Reports {
     pub(crate) archive: ArchiveReport,
     /// Why the database gets no first data.
     pub(crate) founding_error: Option<String>,
+    pub(crate) loss: Option<LossReport>,
 }
 
 impl PrimaryReport {
+    fn replica_problem(&self, name: &Name, now: Time) -> Option<String> {
+        let since = self.lacks_replicas_since?;
+        let advice = format!("see `regrow explain group/{name}`");
+        (now.since(since) >= REPLICA_ABSENCE_MAX)
+            .then(|| format!("it has lacked a replica since {}; {advice}", since.utc()))
+    }
+
     fn memory_problem(&self) -> Option<String> {
         let limit = self.size_bytes_max?;
         let is_near = self.size_bytes? >= limit - limit / 10;
@@ -82,6 +102,7 @@ impl Reports {
             size_bytes: self.primary.size_bytes,
             lag_bytes,
             oldest_backup: self.archive.oldest,
+            restorable: self.restorable(),
             newest_backup: self.archive.newest,
             verified: self.archive.verified,
             former_generations: self.history.as_ref().map_or(0, |history| history.former().count()),
@@ -89,7 +110,19 @@ impl Reports {
         }
     }
 
-    fn problems(&self, name: &Name, settings: &Settings, now: Time) -> [(DatabaseProblem, Option<String>); 6] {
+    fn restorable(&self) -> Vec<RestorableSpan> {
+        let all = &self.archive.restorable;
+        let mut spans = all[all.len().saturating_sub(SPANS_MAX)..].to_vec();
+        // The archive may not have seen the last switch yet.
+        if let Some(history) =
+            self.history.as_ref().filter(|history| self.archive.generation != Some(history.current.id))
+        {
+            spans.iter_mut().for_each(|span| _ = span.until.get_or_insert(Time(history.current.since.0 - 1)));
+        }
+        spans
+    }
+
+    fn problems(&self, name: &Name, settings: &Settings, now: Time) -> [(DatabaseProblem, Option<String>); 10] {
         let has_data = self.history.as_ref().is_some_and(|history| !history.is_lost);
         let founding = self.founding_error.as_ref().filter(|_| !has_data).map(|why| format!("it has no data: {why}"));
         let setup =
@@ -107,7 +140,18 @@ impl Reports {
             "its last backup found damaged pages; while nothing writes, `regrow db restore --latest` repairs them"
                 .to_owned()
         });
+        let missing = self.primary.is_missing.then(|| {
+            "the app's database was dropped; `regrow db restore --at TIME` returns to a moment before that".to_owned()
+        });
+        let connections = self
+            .primary
+            .lacks_connections
+            .then(|| "all its connections are in use, so it refuses new ones; give the app smaller pools".to_owned());
         [
+            (DatabaseProblem::Missing, missing),
+            (DatabaseProblem::Connections, connections),
+            (DatabaseProblem::Replicas, self.primary.replica_problem(name, now)),
+            (DatabaseProblem::Loss, self.loss.and_then(|loss| loss.problem(now))),
             (DatabaseProblem::Founding, founding),
             (DatabaseProblem::Setup, setup),
             (DatabaseProblem::Archiving, archiving),

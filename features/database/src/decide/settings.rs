@@ -1,10 +1,12 @@
 //! The settings that the leader writes for the managers of a database. A change restarts none of them.
 
+use super::tuning::Neighbours;
 use regrow_model::app::{App, Release};
 use regrow_model::database::{AppDatabase, DatabasePorts, DatabaseRecord, archive_group, login_secret};
+use regrow_model::desired::Assignment;
 use regrow_model::duration::Span;
 use regrow_model::spec::Engine;
-use regrow_model::{InstanceId, Name, View};
+use regrow_model::{Entry, InstanceId, Name, View};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,6 +23,9 @@ pub(crate) struct Settings {
     pub(crate) first_port: u16,
     /// The address of each instance.
     pub(crate) members: BTreeMap<InstanceId, String>,
+    /// The databases on the node of each instance.
+    #[serde(default)]
+    pub(crate) neighbours: BTreeMap<InstanceId, Neighbours>,
     /// The folder with the generations on each of their nodes.
     pub(crate) members_folder: String,
     pub(crate) archive: Archive,
@@ -54,6 +59,9 @@ impl Settings {
         let mut logins = running_logins(app, name, record);
         logins.extend([login, newest.login, record.login + 1]);
         let members = view.assignments_of(name).map(|(id, assignment)| (id.clone(), assignment.address.clone()));
+        let on_node = |(id, assignment): (&InstanceId, &Entry<Assignment>)| {
+            (id.clone(), neighbours(view, &assignment.node, record.engine))
+        };
         Some(Settings {
             engine: record.engine,
             first_version: newest.versions.first().copied()?,
@@ -62,6 +70,7 @@ impl Settings {
             is_small: app.wanted.spec.copy.is_some(),
             first_port: record.port,
             members: members.collect(),
+            neighbours: view.assignments_of(name).map(on_node).collect(),
             members_folder: group.data.first()?.clone(),
             archive: Archive::of(view, name, record),
             verify_every: regrow_control::features::data_backup::settings(view).verify_every,
@@ -89,6 +98,16 @@ impl Archive {
         let assignment = view.assignments_of(&group).next();
         assignment.map_or(Archive::Unplaced, |(_, assignment)| Archive::At(assignment.address.clone()))
     }
+}
+
+fn neighbours(view: &View, node: &Name, engine: Engine) -> Neighbours {
+    let mut found = Neighbours::default();
+    let records = view.assignments.on(node).filter_map(|(id, _)| view.databases.get(&id.group));
+    for record in records.filter(|record| record.engine == engine) {
+        let is_small = App::of(view, &record.app).is_some_and(|app| app.wanted.spec.copy.is_some());
+        if is_small { found.small += 1 } else { found.full += 1 }
+    }
+    found
 }
 
 fn in_release<'a>(release: &'a Release, name: &Name) -> Option<&'a AppDatabase> {

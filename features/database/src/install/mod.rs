@@ -1,19 +1,22 @@
 //! Makes a database ready for its release: its record, its secrets and its programs.
 
-mod recipe;
+pub(crate) mod recipe;
+mod runtime;
 
 use crate::credentials::Credentials;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
+use recipe::Recipe;
 use regrow_agent::Agent;
 use regrow_api::AgentError;
 use regrow_app::context::{Context, DatabaseProvider, PrepareError};
-use regrow_app::tasks::server_build::programs::{self, Freshness};
+use regrow_control::apply::require;
 use regrow_control::features::database::{Registration, Request};
 use regrow_control::reconcile::Command;
 use regrow_model::Name;
 use regrow_model::app::App;
-use regrow_model::database::{AppDatabase, key_secret, login_secret};
+use regrow_model::database::{AppDatabase, DatabaseRecord, key_secret, login_secret};
+use regrow_model::feature::Feature;
 use regrow_text::Secret;
 
 /// The feature `app` calls this for each database of a release.
@@ -31,40 +34,44 @@ impl DatabaseProvider for DatabaseInstaller {
 }
 
 async fn prepare(context: &Context, app: App<'_>, database: &mut AppDatabase) -> Result<(), PrepareError> {
-    database.port = Some(register(&context.agent, app, database).await?);
+    let record = register(&context.agent, app, database).await?;
+    database.port = Some(record.port);
     if database.runtime.is_none() {
-        let is_update = app.current().settings.databases.values().any(|running| running.name == database.name);
-        let freshness = if is_update { Freshness::Newest } else { Freshness::Any };
-        let recipe = recipe::of(database.engine(), &database.versions);
-        database.runtime = Some(programs::install(context, app.name, &recipe, freshness).await?);
+        // Each node runs these programs with its own binary as their manager.
+        context.agent.inspect(|reconciler| require(reconciler.view(), Feature::PinnedPrograms)).await??;
+        let recipe = Recipe::of(database, &record);
+        database.runtime = Some(runtime::provide(context, app, &database.name, &recipe).await?);
+        database.recipe = Some(recipe.id());
     }
     Ok(())
 }
 
-/// Returns the first of its ports.
-async fn register(agent: &Agent, app: App<'_>, database: &AppDatabase) -> Result<u16, AgentError> {
+async fn register(agent: &Agent, app: App<'_>, database: &AppDatabase) -> Result<DatabaseRecord, AgentError> {
     let name = &database.name;
-    if let Some(port) = registered_port(agent, database).await? {
-        return Ok(port);
+    if let Some(record) = complete_record(agent, database).await? {
+        return Ok(record);
     }
     // The password follows from the key that is stored in the end, which can be an earlier one.
     store_secret(agent, app, database, key_secret(name), Credentials::new_key()).await?;
     let key = agent.secret(&key_secret(name)).await.map_err(AgentError::Unavailable)?;
     let password = Credentials::of(key).login(database.login);
     store_secret(agent, app, database, login_secret(name, database.login), password).await?;
-    let port = registered_port(agent, database).await?;
-    port.ok_or_else(|| AgentError::Unavailable("its record is not there yet".to_owned()))
+    let record = complete_record(agent, database).await?;
+    record.ok_or_else(|| AgentError::Unavailable("its record is not there yet".to_owned()))
 }
 
-async fn registered_port(agent: &Agent, database: &AppDatabase) -> Result<Option<u16>, AgentError> {
+/// `None`: the release needs a record, a secret or an extension that is not registered yet.
+async fn complete_record(agent: &Agent, database: &AppDatabase) -> Result<Option<DatabaseRecord>, AgentError> {
     let name = database.name.clone();
     let secrets = database.secrets();
-    let port = agent.inspect(move |reconciler| {
+    let needs_postgis = database.declared.needs_postgis();
+    let record = agent.inspect(move |reconciler| {
         let view = reconciler.view();
+        let record = view.databases.get(&name)?;
         let has_secrets = secrets.iter().all(|secret| view.secrets.contains_key(secret));
-        view.databases.get(&name).filter(|_| has_secrets).map(|record| record.port)
+        (has_secrets && (record.has_postgis || !needs_postgis)).then(|| DatabaseRecord::clone(record))
     });
-    port.await
+    record.await
 }
 
 async fn store_secret(
@@ -80,6 +87,7 @@ async fn store_secret(
         engine: database.engine(),
         login: database.login,
         is_temporary: app.wanted.preview_of.is_some(),
+        needs_postgis: database.declared.needs_postgis(),
         secrets: [(secret, sealed)].into(),
     };
     agent.command(Command::Database(database.name.clone(), Box::new(Request::Register(registration)))).await.map(drop)

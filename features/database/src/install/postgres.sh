@@ -1,55 +1,49 @@
 #!/bin/sh
-# Adds Patroni and pgBackRest, which conda-forge lacks, to /runtime/patroni. Usage: postgres.sh [MIRROR]
+# Adds the programs that conda-forge lacks to /runtime: Patroni, pgBackRest, and pgvector for the newest PostgreSQL.
+# Usage: postgres.sh FILE…   The files are packages of Debian and of Python.
 set -eu
-mirror=$1 prefix=/runtime/patroni
-PATH=$prefix/bin:/tmp/tools/bin:$PATH
-mkdir /tmp/sources
-cd /tmp/sources
+prefix=/runtime/patroni glibc=/runtime/glibc unpacked=/tmp/unpacked
+PATH=$prefix/bin:/tmp/unpackers/bin:$PATH
+mkdir $unpacked
+for file; do
+    case $file in
+    *.deb) bsdtar -xOf "$file" 'data.tar.*' | bsdtar -xf - -C $unpacked ;;
+    *) bsdtar -xf "$file" -C $unpacked ;;
+    esac
+done
 
-download() { # URL FILE
-    python3 -c '
-import shutil, sys, urllib.request
-try:
-    with urllib.request.urlopen(sys.argv[1], timeout=60) as response, open(sys.argv[2], "wb") as file:
-        shutil.copyfileobj(response, file)
-except OSError as error:
-    sys.exit(f"cannot download {sys.argv[2]}: {error}; a mirror can have it in its folder sources/")' "$@"
-}
-
-from_mirror() { # FILE
-    [ -n "$mirror" ] && download "${mirror%/}/sources/$1" "$1" 2>/dev/null
-}
-
-from_index() { # REQUIREMENT
-    # Its warnings about each retry would push the error out of the report.
-    pip download -qq --no-cache-dir --no-deps --no-build-isolation "$1" ||
-        { echo "cannot download $1; a mirror can have it in its folder sources/" >&2 && false; }
-}
-
-from_mirror patroni-4.1.6-py3-none-any.whl || from_index patroni==4.1.6
-from_mirror python-etcd-0.4.5.tar.gz || from_index python-etcd==0.4.5
-from_mirror pgbackrest-2.55.1.tar.gz ||
-    download https://github.com/pgbackrest/pgbackrest/archive/refs/tags/release/2.55.1.tar.gz pgbackrest-2.55.1.tar.gz
-sha256sum --check --quiet <<'END'
-7b07f9eb19b66dfb25dab6a2d3951919ce19b313d66db997611c815c0443a343  patroni-4.1.6-py3-none-any.whl
-f1b5ebb825a3e8190494f5ce1509fde9069f2754838ed90402a8c11e1f52b8cb  python-etcd-0.4.5.tar.gz
-5f050ad751feb5b506cf3c58a5cf1674a7b502328abcb50b37756175f80990e9  pgbackrest-2.55.1.tar.gz
-END
-
-pip install --quiet --no-cache-dir --no-deps --no-index --no-build-isolation patroni-*.whl python-etcd-*.tar.gz
+libraries=$(echo $prefix/lib/python3.*/site-packages | cut -d ' ' -f 1)
+mv $unpacked/patroni $unpacked/python-etcd-*/src/etcd "$libraries"
+printf '#!%s\n%s\n' $prefix/bin/python3 'from patroni.__main__ import main
+if __name__ == "__main__": main()' >$prefix/bin/patroni
+chmod 755 $prefix/bin/patroni
+rm -rf "$libraries"/pip "$libraries"/setuptools
 # No instance may write here, so each would compile these libraries at every start.
-python3 -m compileall -qq -x '/(pip|setuptools|tests)/' $prefix/lib/python3.13/site-packages || true
+python3 -m compileall -qq -x /tests/ "$libraries" || true
 
-tar --extract --file pgbackrest-*.tar.gz
-export PKG_CONFIG_PATH=$prefix/lib/pkgconfig CFLAGS=-I$prefix/include LDFLAGS="-L$prefix/lib -Wl,-rpath,$prefix/lib"
-meson setup --unity=on -Doptimization=1 -Dlibssh2=disabled -Dlibzstd=enabled build pgbackrest-release-* >meson.log || { cat meson.log && exit 1; }
-ninja --quiet -j 1 -C build src/pgbackrest
-install build/src/pgbackrest $prefix/bin
+# Debian's programs need a newer C library than many servers have, so they get Debian's.
+mkdir $glibc
+mv $unpacked/usr/lib/*-linux-gnu/*.so* $glibc
+use_own_glibc() { # PROGRAM
+    patchelf --set-interpreter $glibc/ld-linux* "$1"
+    # Unlike a RUNPATH, an RPATH also applies to the libraries of libraries.
+    patchelf --force-rpath --set-rpath "$glibc:${1%/bin/*}/lib" "$1"
+}
+mv $unpacked/usr/bin/pgbackrest $prefix/bin
+use_own_glibc $prefix/bin/pgbackrest
+for module in "$unpacked"/usr/lib/postgresql/*/lib/vector.so; do
+    [ -e "$module" ] || continue
+    version=$(basename "${module%/lib/*}")
+    mv "$module" "/runtime/postgres-$version/lib"
+    mv "$unpacked/usr/share/postgresql/$version"/extension/* "/runtime/postgres-$version/share/extension"
+    use_own_glibc "/runtime/postgres-$version/bin/postgres"
+done
 
 # The app's role is no superuser, and its migrations create this extension.
 for control in /runtime/postgres-*/share/extension/vector.control; do
-    echo 'trusted = true' >>"$control"
+    grep -q '^trusted' "$control" || echo 'trusted = true' >>"$control"
 done
-rm -rf /runtime/*/include /runtime/*/lib/*.a $prefix/lib/python3.13/site-packages/pip $prefix/lib/python3.13/site-packages/setuptools
+rm -rf /runtime/*/include /runtime/*/lib/*.a
 pgbackrest version
 python3 -c 'import patroni.dcs.etcd3, patroni.ha'
+for server in /runtime/postgres-*/bin/postgres; do "$server" --version; done

@@ -43,7 +43,8 @@ impl Manager {
 
     pub(super) fn node_size(&self, settings: &Settings) -> Result<NodeSize, ManagerError> {
         let memory = doctor::memory().map_or(MEMORY_BYTES_DEFAULT, |memory| memory.total);
-        Ok(NodeSize::new(memory, self.disk()?.total, settings.is_small))
+        let neighbours = settings.neighbours.get(&self.instance).copied().unwrap_or_default();
+        Ok(NodeSize::new(memory, self.disk()?.total, settings.is_small, neighbours))
     }
 
     /// The bytes of the disk that has its data.

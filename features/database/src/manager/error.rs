@@ -1,6 +1,8 @@
 //! Why a manager cannot do its work.
 
 use crate::decide::dump::DumpError;
+use crate::decide::locale::LocaleError;
+use crate::decide::row_security::RowSecurityError;
 use regrow_model::InstanceId;
 use regrow_sys::error::reason;
 use std::io;
@@ -38,6 +40,8 @@ pub(crate) enum ManagerError {
     NotInstalled(u32),
     #[error("only PostgreSQL has this command")]
     OnlyPostgres,
+    #[error("only Valkey has this command")]
+    OnlyValkey,
     #[error("the database has no primary: see `regrow status`")]
     NoPrimary,
     #[error(
@@ -74,8 +78,20 @@ pub(crate) enum ManagerError {
     NoWayBack,
     #[error("this database has no archive that runs")]
     NoArchive,
-    #[error("the archive has no backup from before that time: `regrow db ls` shows how far it reaches back")]
+    #[error("the archive has no backup from before that time: `regrow db ls` shows the moments that it can restore")]
     NoBackup,
+    #[error(
+        "the archive's write-ahead log ends before that time: `regrow db ls` shows the moments that it can restore"
+    )]
+    LogEndsEarlier,
+    #[error("the app's database had been dropped by then: name an earlier moment with `--at`")]
+    Dropped,
+    #[error("the database had no table `{}` at that moment", .0.escape_debug())]
+    NoTable(String),
+    #[error("the database does not start on the restored files: {0}")]
+    UnusableCopy(Box<ManagerError>),
+    #[error("they have no data")]
+    EmptyCopy,
     #[error("the archive's write-ahead log has a gap")]
     Gap,
     #[error("its instances are empty, and it has had data: use `regrow db import` or `regrow db restore --empty`")]
@@ -84,8 +100,20 @@ pub(crate) enum ManagerError {
     Dump(#[from] DumpError),
     #[error("the source is not a URL of this kind of database")]
     SourceUrl,
-    #[error("Valkey imports only from the URL of a running server")]
-    NeedsUrl,
+    #[error("the file is not an RDB file, as `regrow db export` and `redis-cli --rdb` write it")]
+    NoRdb,
+    #[error(
+        "the source has a certificate that this node does not trust, as Heroku's servers do: add `--insecure` to accept it, or end the URL with `#insecure`"
+    )]
+    UntrustedSource,
+    #[error(transparent)]
+    Locale(#[from] LocaleError),
+    #[error(transparent)]
+    RowSecurity(#[from] RowSecurityError),
+    #[error(
+        "the source has version {source_version}, and Regrow's pg_dump reads up to {newest}: import a file from the source's own `pg_dump --create`"
+    )]
+    NewerSource { source_version: u32, newest: u32 },
     #[error(transparent)]
     Valkey(#[from] regrow_redis_client::connection::Error),
     #[error("{0}")]

@@ -8,6 +8,7 @@ mod postgres;
 mod problem_log;
 mod program;
 mod runtime;
+mod scratch;
 mod store;
 mod valkey;
 
@@ -16,9 +17,11 @@ use clap::Parser;
 use context::Manager;
 use error::ManagerError;
 use regrow_client::exit::{Failure, report};
+use regrow_model::database::UNUSABLE_COPY_CODE;
 use regrow_model::spec::Engine;
 use regrow_model::{InstanceId, Time};
 use std::ffi::OsString;
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 pub use regrow_model::database::MANAGER_COMMAND as COMMAND;
@@ -33,6 +36,10 @@ enum Verb {
     Archive,
     /// Wait until the archive has all commits
     Flush,
+    /// Write a consistent copy of this Valkey's files into an empty folder
+    Snapshot { folder: PathBuf },
+    /// Start a separate server on a restored copy of this instance's folder, and read from it
+    Open { folder: PathBuf },
     /// Make a replica the primary
     Switchover {
         /// The primary
@@ -63,12 +70,22 @@ enum Verb {
         arguments: Vec<String>,
     },
     /// Replace the data with the dump on standard input, or with that of another server
-    Import,
+    Import {
+        /// A role that the app had on the other server
+        #[arg(long)]
+        old_role: Vec<String>,
+        /// Accept any certificate of the other Redis
+        #[arg(long)]
+        insecure: bool,
+    },
     /// Replace the data with that of the archive
     Restore {
         /// In milliseconds since 1970. Default: all that the archive has
         #[arg(long)]
         at: Option<u64>,
+        /// Only add what this table had then, and lacks now
+        #[arg(long, requires = "at")]
+        table: Vec<String>,
     },
     /// Replace the data with an empty database
     Empty,
@@ -95,7 +112,9 @@ pub fn main(words: impl Iterator<Item = OsString>) -> ExitCode {
         }
         Err(error) => Err(error::cannot("start", "the async runtime")(error)),
     };
-    report(result.map_err(Failure::failed))
+    let is_unusable = matches!(result, Err(ManagerError::UnusableCopy(_)));
+    let code = report(result.map_err(Failure::failed));
+    if is_unusable { ExitCode::from(UNUSABLE_COPY_CODE) } else { code }
 }
 
 async fn run(verb: Verb) -> Result<(), ManagerError> {
@@ -111,9 +130,13 @@ async fn run(verb: Verb) -> Result<(), ManagerError> {
 }
 
 async fn of_postgres(manager: &Manager, settings: &Settings, verb: Verb) -> Result<(), ManagerError> {
-    let switches_data =
-        matches!(verb, Verb::Import | Verb::Restore { .. } | Verb::Empty | Verb::Upgrade { .. } | Verb::Undo);
+    let switches_data = match &verb {
+        Verb::Restore { table, .. } => table.is_empty(),
+        other => matches!(other, Verb::Import { .. } | Verb::Empty | Verb::Upgrade { .. } | Verb::Undo),
+    };
     match verb {
+        Verb::Snapshot { .. } => Err(ManagerError::OnlyValkey),
+        Verb::Open { folder } => postgres::archive::open_copy(manager, settings, &folder).await,
         Verb::Member => postgres::member::run(manager).await,
         Verb::Archive => postgres::archive::run(manager, settings).await,
         Verb::Flush => postgres::archive::flush(manager, settings).await,
@@ -124,8 +147,11 @@ async fn of_postgres(manager: &Manager, settings: &Settings, verb: Verb) -> Resu
         Verb::Export { at: Some(at), arguments } => {
             postgres::restore::export(manager, settings, Time(at), &arguments).await
         }
-        Verb::Import => postgres::import::run(manager, settings).await,
-        Verb::Restore { at } => postgres::restore::run(manager, settings, at.map(Time)).await,
+        Verb::Import { old_role, .. } => postgres::import::run(manager, settings, &old_role).await,
+        Verb::Restore { at: Some(at), table } if !table.is_empty() => {
+            postgres::tables::restore(manager, settings, Time(at), &table).await
+        }
+        Verb::Restore { at, .. } => postgres::restore::run(manager, settings, at.map(Time)).await,
         Verb::Empty => postgres::founding::start_empty(manager, settings).await,
         Verb::Upgrade { to } => postgres::upgrade::run(manager, settings, to).await,
         Verb::Undo => postgres::operation::undo(manager, settings).await,
@@ -142,8 +168,10 @@ async fn of_valkey(manager: &Manager, settings: &Settings, verb: Verb) -> Result
         Verb::Member => valkey::member::run(manager, settings).await,
         Verb::Switchover { from, .. } => valkey::client::switchover(manager, settings, &from).await,
         Verb::Shell { admin, arguments } => valkey::client::shell(manager, settings, admin, &arguments).await,
-        Verb::Export { .. } => valkey::client::export(manager, settings).await,
-        Verb::Import => valkey::client::import(manager, settings).await,
+        Verb::Export { .. } => valkey::backup::export(manager, settings).await,
+        Verb::Import { insecure, .. } => valkey::import::run(manager, settings, insecure).await,
+        Verb::Snapshot { folder } => valkey::backup::snapshot(manager, settings, &folder).await,
+        Verb::Open { folder } => valkey::backup::open_copy(settings, &folder).await,
         Verb::Archive
         | Verb::Flush
         | Verb::Promote

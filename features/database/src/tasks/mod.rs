@@ -2,6 +2,7 @@
 
 pub(crate) mod leader;
 pub(crate) mod store_access;
+pub(crate) mod update;
 
 use regrow_agent::{Agent, Ticker};
 use regrow_model::View;

@@ -24,6 +24,9 @@ pub(crate) async fn run(mut task: Task) -> Option<()> {
         let (Ok(deploy), Some(cluster)) = (Deploy::of(&snapshot.view, &task.name), &snapshot.view.cluster) else {
             continue;
         };
+        if cluster.is_drill {
+            continue;
+        }
         let mut commits: Vec<&Commit> = deploy.state.commits.iter().rev().filter(|commit| commit.unreported).collect();
         // Each attempt begins with another commit, so that one which the forge refuses does not block the rest.
         let Some(first) = (failures as usize).checked_rem(commits.len()) else { continue };

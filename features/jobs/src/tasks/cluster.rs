@@ -58,7 +58,8 @@ struct AgentCluster {
 impl Cluster for AgentCluster {
     fn schedules(&self) -> BoxFuture<'_, BTreeMap<Name, Entry<desired::Schedule>>> {
         Box::pin(async {
-            self.agent.inspect(|reconciler| reconciler.view().schedules.clone()).await.unwrap_or_default()
+            let active = |view: &View| if view.is_drill() { BTreeMap::new() } else { view.schedules.clone() };
+            self.agent.inspect(move |reconciler| active(reconciler.view())).await.unwrap_or_default()
         })
     }
 

@@ -57,7 +57,9 @@ pub fn start(agent: &Agent) -> Result<(Feature, LogArchive), Failure> {
     let tasks = vec![
         Task::new("log-collect", logs.clone(), LogArchive::keep_collecting).every(Duration::from_millis(500)),
         Task::new("log-expire", logs.clone(), LogArchive::keep_expiring).every(Duration::from_secs(2)),
-        Task::with_spec("log-ship", |it| &it.logs, logs.clone(), LogArchive::ship).every(Duration::from_millis(500)),
+        Task::with_spec("log-ship", |it| &it.logs, logs.clone(), LogArchive::ship)
+            .except_in_drills()
+            .every(Duration::from_millis(500)),
         Task::with_spec("log-loads", |it| &it.logs, logs.clone(), LogArchive::watch_loads)
             .on_leader()
             .every(Duration::from_secs(2)),

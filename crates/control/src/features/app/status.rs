@@ -6,10 +6,10 @@ use super::step::Step;
 use super::{history, variables};
 use crate::apply::difference::Difference;
 use crate::features::canary::CanaryStatus;
-use crate::features::database::DatabaseStatus;
+use crate::features::database::{DatabaseInstallation, DatabaseStatus};
 use regrow_model::app::App;
 use regrow_model::app::{Commit, CommitId, Edition, Fingerprint, Phase, Prefix, Project, Rollout, Source, Verdict};
-use regrow_model::database::{DatabaseChange, DatabaseRecord, archive_group};
+use regrow_model::database::archive_group;
 use regrow_model::{Domain, InstanceId, Kind, Name, Ref, Revision, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -89,6 +89,9 @@ pub struct DeployDetails {
     /// The databases that Regrow runs for it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub managed_databases: Vec<DatabaseStatus>,
+    /// The database whose programs its next release waits for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub installation: Option<DatabaseInstallation>,
     /// The groups and jobs whose output is its log.
     #[serde(default)]
     pub log_owners: BTreeSet<Name>,
@@ -218,6 +221,7 @@ impl<'a> Deploy<'a> {
             commands: coming.unwrap_or(self.current()).commands.keys().cloned().collect(),
             databases: variables::databases(self.applied()),
             managed_databases: DatabaseStatus::of_app(*self),
+            installation: self.installation(),
             domains: self.applied().routes().flat_map(|(_, route)| route.domain.clone()).collect(),
             git: self.wanted.spec.git.clone(),
             build: self.wanted.spec.build,
@@ -285,7 +289,9 @@ impl<'a> Deploy<'a> {
         notes.extend(
             history::next_to_build(state).filter(|_| self.wanted.spec.build).map(|id| format!("building {id}")),
         );
-        notes.extend(self.installing().map(|name| format!("installing the programs of the database {name}")));
+        if let Some(DatabaseInstallation { group, step }) = self.installation() {
+            notes.push(format!("installing the programs of the database {group}: {step}"));
+        }
         notes.extend(state.paused.iter().map(|why| format!("paused until `regrow deploy resume {name}`: {why}")));
         notes.extend(state.fetch_error.clone());
         notes.extend(self.failed_head().map(|head| format!("{} was {}", self.title(&head.info.id), head.summary())));
@@ -321,16 +327,11 @@ impl<'a> Deploy<'a> {
         notes.iter().filter_map(|note| note.lines().next()).map(str::to_owned).collect()
     }
 
-    /// A database that the next release waits for.
-    fn installing(self) -> Option<&'a Name> {
-        let next = self.state.commit(history::next_to_build(self.state)?)?;
-        let changes = next.info.change.iter().flat_map(|change| &change.databases);
-        let mut updated = changes.filter(|(_, change)| matches!(change, DatabaseChange::Install(_)));
-        let is_new = |name: &Name, record: &DatabaseRecord| {
-            record.app == *self.name && record.version.is_none() && !self.view.groups.contains_key(name)
-        };
-        let mut new = self.view.databases.iter().filter(|(name, record)| is_new(name, record));
-        updated.next().map(|(name, _)| name).or_else(|| new.next().map(|(name, _)| name))
+    fn installation(self) -> Option<DatabaseInstallation> {
+        // A record keeps its step if the release is given up meanwhile.
+        history::next_to_build(self.state)?;
+        let mut own = self.view.databases.iter().filter(|(_, record)| record.app == *self.name);
+        own.find_map(|(group, record)| Some(DatabaseInstallation { group: group.clone(), step: record.installation? }))
     }
 
     fn activity(self, rollout: &Rollout, now: Time) -> String {

@@ -59,6 +59,16 @@ pub fn next_step(view: &View, leader: &Name) -> Option<ClusterStep> {
     [planner.take(), planner.verify(), planner.prune()].into_iter().flatten().min_by_key(|step| step.at)
 }
 
+/// See [`ClusterBackups::generation`].
+pub fn generation(view: &View) -> u32 {
+    view.cluster_backups.as_ref().map_or(0, |known| known.generation)
+}
+
+/// The empty repository by which the cluster of a generation tells all earlier ones to stop. No slot has a name with a dot before a word.
+pub fn claim_repository(generation: u32) -> String {
+    format!("{REPOSITORY}.restore-{generation}")
+}
+
 /// Whether a step of the cluster's backups fails.
 pub fn is_failing(view: &View) -> bool {
     let has_failures = view.cluster_backups.as_ref().is_some_and(|known| !known.catalog.failures.is_empty());

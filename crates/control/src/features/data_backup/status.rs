@@ -4,7 +4,7 @@ use super::slot::{self, DataSlot, Selection};
 use super::{catalog, cluster, restore};
 use crate::features::{data, span};
 use regrow_model::app::App;
-use regrow_model::backup::{BackupCatalog, BackupPlace, BackupStep, DataBackup, Integrity, ListedBackup, Restore};
+use regrow_model::backup::{BackupCatalog, BackupPlace, BackupStep, DataBackup, ListedBackup, Restore};
 use regrow_model::primary::PrimaryState;
 use regrow_model::{InstanceId, Name, Revision, Time, View};
 use schemars::JsonSchema;
@@ -78,7 +78,7 @@ impl BackupState {
     fn of(catalog: &BackupCatalog, app: Option<&Name>, action: fn(BackupStep) -> &'static str) -> BackupState {
         let backups = catalog.of_app(app);
         let newest = backups.last();
-        let verified = backups.iter().rfind(|(_, backup)| backup.integrity() == Some(Integrity::Intact));
+        let verified = backups.iter().rfind(|(_, backup)| backup.is_verified());
         let problems = catalog
             .failures
             .iter()
@@ -96,6 +96,11 @@ impl BackupState {
 }
 
 impl DataBackupStatus {
+    /// Whether its newest backup is missing, or has failed its test.
+    pub fn is_failing(&self) -> bool {
+        [BackupStep::Take, BackupStep::Verify].iter().any(|step| self.state.problems.contains_key(step))
+    }
+
     fn of(view: &View, slot: &DataSlot) -> DataBackupStatus {
         let no_backups = BackupCatalog::default();
         let mut state = BackupState::of(slot.catalog(view).unwrap_or(&no_backups), slot.app.as_ref(), catalog::action);
@@ -205,9 +210,11 @@ fn notes(view: &View, place: &BackupPlace, newest: &DataBackup) -> Vec<String> {
         BackupPlace::Offsite(_) => None,
     };
     let mut notes = Vec::from_iter(of_place.map(str::to_owned));
+    for database in newest.contents.values().flat_map(|content| &content.left_out) {
+        notes.push(format!("it has the dump of `backup.command` in place of the files of {}", database.engine));
+    }
     if let Some(engine) = newest.copied_database {
-        notes
-            .push(format!("{engine} ran while its files were copied, and may not start from them: set `backup: stop`"));
+        notes.push(format!("{engine} ran while its files were copied, and may not start from them"));
     } else if newest.changed_meanwhile {
         notes.push("files changed while they were copied, so they may not fit together".to_owned());
     }

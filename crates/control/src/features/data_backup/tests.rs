@@ -93,6 +93,7 @@ pub(super) fn backup(world: &World, slot: &DataSlot, files: u64) -> DataBackup {
         bytes: files * 100,
         user: None,
         dumps: Vec::new(),
+        left_out: Vec::new(),
     };
     DataBackup {
         id: format!("{:08x}{:056x}", world.view.revision.0, 0),

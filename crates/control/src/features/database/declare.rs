@@ -5,7 +5,7 @@ use regrow_model::Name;
 use regrow_model::app::App;
 use regrow_model::database::{AppDatabase, DatabaseChange, DatabaseOrigin, DatabaseRecord, archive_group};
 use regrow_model::limits::GROUP_NAME_LENGTH_MAX;
-use regrow_model::spec::{Database, Placement};
+use regrow_model::spec::{Database, POSTGIS_VERSION, Placement};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The default size from so many nodes on.
@@ -108,9 +108,14 @@ fn declare(
     }
     let known = databases.get(name).filter(|known| known.engine() == declared.engine);
     let version = version(name, declared, record, known)?;
+    if declared.needs_postgis() && version != POSTGIS_VERSION {
+        return Err(DatabaseError::NoPostgis { name: name.clone(), has: version });
+    }
     // The files of any other runtime may be gone from the nodes.
     let running = app.current().settings.databases.get(name).and_then(|running| running.runtime);
     let installed = known.filter(|known| known.versions.contains(&version) && known.runtime.or(running) == running);
+    let lacks_postgis = declared.needs_postgis() && known.is_none_or(|known| !known.declared.needs_postgis());
+    let runtime = if lacks_postgis { None } else { installed.and_then(|known| known.runtime) };
     let database = AppDatabase {
         declared: declared.clone(),
         origin,
@@ -119,7 +124,8 @@ fn declare(
         login: known.map(|known| known.login).or(record.map(|record| record.login)).unwrap_or(1),
         port: record.map(|record| record.port),
         versions: installed.map_or_else(|| BTreeSet::from([version]), |known| known.versions.clone()),
-        runtime: installed.and_then(|known| known.runtime),
+        runtime,
+        recipe: installed.and_then(|known| known.recipe),
         name: full,
     };
     databases.insert(name.clone(), database);

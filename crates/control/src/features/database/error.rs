@@ -1,7 +1,7 @@
 //! Why a change of a database is refused.
 
 use regrow_model::Name;
-use regrow_model::spec::{Engine, UnsupportedValue};
+use regrow_model::spec::{Engine, POSTGIS_VERSION, UnsupportedValue};
 
 /// Nothing was changed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -27,6 +27,10 @@ pub enum DatabaseError {
         "the database {name} has data of version {has}, which version {wanted} cannot read: write `version: {has}`"
     )]
     OlderVersion { name: Name, has: u32, wanted: u32 },
+    #[error(
+        "the database {name} has version {has}, and PostGIS needs {POSTGIS_VERSION}: change its `version`, or first run `regrow db upgrade {name} --to {POSTGIS_VERSION}`"
+    )]
+    NoPostgis { name: Name, has: u32 },
     #[error("the database {name} needs a node for each of its {size} instances, and has {nodes}: add nodes first")]
     TooFewNodes { name: Name, size: u32, nodes: u32 },
     #[error("all ports for databases are in use: remove a database, and run `regrow data forget` for its instances")]

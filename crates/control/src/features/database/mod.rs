@@ -19,5 +19,5 @@ pub(crate) use declare::{change, inherit};
 pub use error::DatabaseError;
 pub use objects::is_part;
 pub use request::{Registration, Request};
-pub use status::DatabaseStatus;
+pub use status::{DatabaseInstallation, DatabaseStatus};
 pub(crate) use status::{explained, statuses};

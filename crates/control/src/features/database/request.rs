@@ -3,7 +3,7 @@
 use super::error::DatabaseError;
 use crate::apply::OrderError;
 use crate::features::secret;
-use regrow_model::database::{DatabasePorts, DatabaseRecord, DatabaseReport};
+use regrow_model::database::{DatabasePorts, DatabaseRecord, DatabaseReport, InstallationStep};
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
 use regrow_model::primary::PrimaryState;
@@ -21,6 +21,8 @@ const PORTS_END: u16 = regrow_model::limits::PORTS_DEFAULT.0;
 pub enum Request {
     /// Create it, or add a login.
     Register(Registration),
+    /// The installation of its programs is at this step, or has ended.
+    Install(Option<InstallationStep>),
     /// Its instances have reported this.
     Observe {
         /// The major version of its data, if it has any.
@@ -45,6 +47,8 @@ pub struct Registration {
     pub login: u32,
     /// See [`DatabaseRecord::is_temporary`].
     pub is_temporary: bool,
+    /// See [`DatabaseRecord::has_postgis`].
+    pub needs_postgis: bool,
     /// Each is stored unless it exists.
     pub secrets: BTreeMap<Name, SealedValue>,
 }
@@ -56,11 +60,14 @@ impl Request {
         Ok(match (self, known) {
             (Request::Register(registration), _) => registration.work_out(view, name, now)?,
             (Request::Observe { version, report }, Some(old)) => observed(view, name, old, *version, report, cause),
+            (Request::Install(step), Some(old)) => put(name, DatabaseRecord { installation: *step, ..old.clone() }),
             (Request::Reset, Some(old)) => put(name, DatabaseRecord { is_lost: false, ..old.clone() }),
             (Request::Forget, Some(_)) => {
                 Recorded { changes: vec![Change::Delete(Key::Database(name.clone()))], events: Vec::new() }
             }
-            (Request::Observe { .. } | Request::Reset | Request::Forget, None) => Recorded::default(),
+            (Request::Install(_) | Request::Observe { .. } | Request::Reset | Request::Forget, None) => {
+                Recorded::default()
+            }
         })
     }
 }
@@ -83,13 +90,19 @@ impl Registration {
         }
         match view.databases.get(name) {
             Some(known) if known.app != self.app => Err(DatabaseError::NameTaken(name.clone())),
-            Some(known) => Ok(DatabaseRecord { login: known.login.max(self.login), ..DatabaseRecord::clone(known) }),
+            Some(known) => Ok(DatabaseRecord {
+                login: known.login.max(self.login),
+                has_postgis: known.has_postgis || self.needs_postgis,
+                ..DatabaseRecord::clone(known)
+            }),
             None => Ok(DatabaseRecord {
                 app: self.app.clone(),
                 engine: self.engine,
                 port: free_port(view)?,
                 login: self.login,
                 is_temporary: self.is_temporary,
+                has_postgis: self.needs_postgis,
+                installation: None,
                 version: None,
                 is_lost: false,
                 primary: None,
@@ -128,7 +141,8 @@ fn observed(
     }
     let event = |kind, message: String| Draft::new(kind, Ref::new(Kind::Group, name), message, cause);
     let begun = report.problems.iter().filter(|(kind, _)| !old.report.problems.contains_key(kind));
-    let ended = old.report.problems.iter().filter(|(kind, _)| !report.problems.contains_key(kind));
+    let ended =
+        old.report.problems.iter().filter(|(kind, _)| kind.affects_health() && !report.problems.contains_key(kind));
     let mut events = Vec::from_iter(begun.map(|(_, text)| event(EventKind::Failing, text.clone())));
     events.extend(ended.map(|(_, text)| event(EventKind::Passing, format!("this problem has ended: {text}"))));
     Recorded { events, ..put(name, new) }

@@ -3,7 +3,7 @@
 use super::declare::{REPLICATED_SIZE, usable_nodes};
 use crate::features::span;
 use regrow_model::app::App;
-use regrow_model::database::{AppDatabase, DatabaseOrigin, DatabaseReport};
+use regrow_model::database::{AppDatabase, DatabaseOrigin, DatabaseReport, InstallationStep};
 use regrow_model::primary::PrimaryState;
 use regrow_model::spec::{Engine, EnvironmentValue};
 use regrow_model::{InstanceId, Name, Time, View};
@@ -69,12 +69,16 @@ impl DatabaseStatus {
     /// As `last backup 3h ago; verified 3h ago; restorable since 2027-01-04T07:00:00Z`.
     pub fn backup_summary(&self, now: Time) -> Option<String> {
         let ago = |at: Time| format!("{} ago", span(Duration::from_secs(now.since(at).as_secs())));
-        let newest = ago(self.report.newest_backup?);
+        // After a switch, only the earlier generations have backups.
+        self.report.oldest_backup?;
+        let newest = self.report.newest_backup.map_or("under way".to_owned(), ago);
         let verified = self.report.verified.map_or("not yet".to_owned(), ago);
-        Some(format!(
-            "last backup {newest}; verified {verified}; restorable since {}",
-            self.report.oldest_backup?.utc()
-        ))
+        let mut summary = format!("last backup {newest}; verified {verified}");
+        if !self.report.restorable.is_empty() {
+            let spans = Vec::from_iter(self.report.restorable.iter().map(ToString::to_string));
+            summary += &format!("; restorable {}", spans.join(", and "));
+        }
+        Some(summary)
     }
 
     /// That of the slowest replica.
@@ -116,6 +120,15 @@ impl DatabaseStatus {
         }
         status
     }
+}
+
+/// A database that an app's next release waits for.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct DatabaseInstallation {
+    /// The group of its instances.
+    pub group: Name,
+    /// How far the installation of its programs is.
+    pub step: InstallationStep,
 }
 
 /// Those of all apps.

@@ -12,6 +12,7 @@ use regrow_control::features::app::{DeployDetails, DeployError, Health, Progress
 use regrow_control::features::route::{RouteState, RouteStatus};
 use regrow_model::Name;
 use regrow_model::app::{Commit, SiteRequest, Verdict};
+use regrow_model::database::InstallationStep;
 use serde_json::json;
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -150,6 +151,14 @@ impl Follower<'_> {
             }
             if is_rolling {
                 self.show_progress(&details).await;
+            }
+            match details.installation.as_ref().map(|installation| installation.step) {
+                Some(InstallationStep::Fetching { done_bytes, total_bytes }) => {
+                    let [done, total] = [done_bytes, total_bytes].map(|bytes| (bytes >> 20) as usize);
+                    self.steps.counted("Fetching the database's programs, in MiB", done, total);
+                }
+                Some(InstallationStep::Unpacking) => self.steps.at("Unpacking the database's programs"),
+                None => {}
             }
             details.status.notes.iter().take(1).for_each(|note| self.steps.waiting_for(note));
             tokio::time::sleep(POLL).await;

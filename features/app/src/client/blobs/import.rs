@@ -32,6 +32,16 @@ impl Blobs {
         self.commit(incoming.path(), &[blob].into()).map(|()| blob)
     }
 
+    /// Adds a tree of another app, whose files are all on this node.
+    pub(crate) fn add_tree_of(&self, other: &Blobs, tree: &Tree) -> io::Result<Digest> {
+        for entry in tree.entries.values() {
+            if let TreeEntry::File { content, .. } = entry {
+                self.add_link(&other.path(*content))?;
+            }
+        }
+        self.add_tree(tree)
+    }
+
     /// Adds the wanted files that a sandbox has written below `folder`, and returns them with its links.
     pub(crate) fn add_written(&self, folder: &Path, is_wanted: impl Fn(&str) -> bool) -> io::Result<Tree> {
         let incoming = tempfile::tempdir_in(self.create("incoming")?)?;

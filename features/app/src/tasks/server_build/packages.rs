@@ -25,7 +25,8 @@ use std::path::{Path, PathBuf};
 const PROGRAM_FOLDERS: [&str; 3] = ["/usr/local/bin", "/usr/bin", "/usr/sbin"];
 /// The variables of the agent that the installer gets.
 const PROXY_VARIABLES: [&str; 5] = ["https_proxy", "HTTPS_PROXY", "http_proxy", "no_proxy", "NO_PROXY"];
-pub(super) const INSTALLER: &str = "./micromamba";
+/// The name of micromamba in the commands of an installation.
+pub const INSTALLER: &str = "./micromamba";
 
 pub(super) struct PackageInstaller<'a> {
     context: &'a Context,

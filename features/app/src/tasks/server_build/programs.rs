@@ -2,68 +2,43 @@
 
 use super::ServerBuildError;
 use super::log::BuildLog;
-use super::packages::{INSTALLER, installer_steps, prefix_in, prepare};
+use super::packages::{installer_steps, prefix_in, prepare};
 use crate::client::layers::StoredLayer;
 use crate::client::pipe::blocking;
 use crate::context::Context;
-use regrow_build::conda::{Channel, CondaError};
 use regrow_model::app::{BuildRecord, LayerKind, Tree, TreeEntry};
 use regrow_model::duration::Span;
 use regrow_model::{Digest, Name};
-use serde::Serialize;
+use std::collections::BTreeMap;
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt;
+use std::path::PathBuf;
+
+pub use super::packages::INSTALLER;
 
 const TIME_MAX: Span = Span::secs(1_800);
-/// The end of a failed script's output that its error shows.
+/// The end of a failed command's output that its error shows.
 const LINES_SHOWN: usize = 12;
 
 /// The steps that fill `/runtime`. They may use `/tmp`.
-#[derive(Serialize)]
-pub struct Recipe {
+pub struct Installation {
     /// The programs in messages.
     pub title: String,
-    /// In the order of their installation.
-    pub environments: Vec<CondaEnvironment>,
-    /// A script for `sh` that runs last. Its argument is the URL of the cluster's mirror, or empty.
-    pub script: &'static str,
-}
-
-/// Packages of conda-forge in one folder.
-#[derive(Serialize)]
-pub struct CondaEnvironment {
-    /// The folder.
-    pub prefix: String,
-    /// Each as `NAME VERSIONS`.
-    pub packages: Vec<String>,
-}
-
-/// Whether an earlier result of the same recipe on this node will do.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Freshness {
-    /// It will.
-    Any,
-    /// The channel may have newer packages.
-    Newest,
+    /// micromamba on this node. The commands run it as [`INSTALLER`].
+    pub installer: PathBuf,
+    /// Files of this node, by the names that they have in the commands' working folder.
+    pub files: BTreeMap<String, PathBuf>,
+    /// They run one after the other.
+    pub commands: Vec<Vec<String>>,
+    /// The commands may reach this mirror, also if it is on a node.
+    pub mirror: Option<String>,
 }
 
 /// Adds the tree to the files of an app, and returns its id.
-pub async fn install(
-    context: &Context,
-    app: &Name,
-    recipe: &Recipe,
-    freshness: Freshness,
-) -> Result<Digest, ServerBuildError> {
+pub async fn install(context: &Context, app: &Name, installation: &Installation) -> Result<Digest, ServerBuildError> {
     let _files = context.builds.keep_files(app);
-    let key = Digest::of_json(&(regrow_node::architecture(), recipe));
-    let store = context.layers.clone();
-    let blobs = context.blobs(app);
-    let known = blocking(move || Ok(store.find(key, &blobs))).await?;
-    let layer = match known.filter(|_| freshness == Freshness::Any) {
-        Some(layer) => layer,
-        None => {
-            let installed = tokio::time::timeout(TIME_MAX.0, follow(context, app, recipe, key)).await;
-            installed.map_err(|_| failure(recipe, CondaError::Installer(format!("it took more than {TIME_MAX}"))))??
-        }
-    };
+    let installed = tokio::time::timeout(TIME_MAX.0, run(context, app, installation)).await;
+    let layer = installed.map_err(|_| failure(installation, &format!("it took more than {TIME_MAX}")))??;
     let blobs = context.blobs(app);
     let tree = blocking(move || {
         let record = serde_json::to_vec(&BuildRecord::default())?;
@@ -80,53 +55,48 @@ pub async fn install(
     Ok(tree.await?)
 }
 
-async fn follow(context: &Context, app: &Name, recipe: &Recipe, key: Digest) -> Result<StoredLayer, ServerBuildError> {
-    tracing::info!("deploy/{app}: installing {}", recipe.title);
-    let mirror =
-        context.agent.inspect(|reconciler| reconciler.view().cluster.as_ref()?.runtimes.mirror.clone()).await?;
-    let channel = Channel::new(mirror.as_deref());
-    channel.check_reachable().await.map_err(|error| failure(recipe, error))?;
-    let source = channel.clone();
-    let downloads = context.layers.0.clone();
-    let installer = blocking(move || Ok(source.fetch_installer(&downloads))).await?;
-    let installer = installer.map_err(|error| failure(recipe, error))?;
+/// Adds a tree that [`install`] has made for `owner` to the files of an app. The nodes then share one copy of its programs.
+pub async fn share(context: &Context, app: &Name, owner: &Name, tree: Digest) -> Result<Digest, ServerBuildError> {
+    let _files = context.builds.keep_files(app);
+    let tree = context.fetch_tree(owner, tree).await?;
+    let blobs = context.blobs(app);
+    let owners_blobs = context.blobs(owner);
+    Ok(blocking(move || blobs.add_tree_of(&owners_blobs, &tree)).await?)
+}
 
+async fn run(context: &Context, app: &Name, installation: &Installation) -> Result<StoredLayer, ServerBuildError> {
+    tracing::info!("deploy/{app}: installing {}", installation.title);
     let (log, _unread) = BuildLog::channel();
     let _turn = context.builds.turn(app, &log).await;
     let folder = context.build_folder(app);
     let blobs = context.blobs(app);
-    let workspace =
-        blocking(move || prepare(folder.workspace(&Tree::default(), &blobs)?, &installer, LayerKind::Runtime)).await?;
-    let runner = installer_steps(context, &log, app, &workspace, mirror.as_deref());
-    for CondaEnvironment { prefix, packages } in &recipe.environments {
-        let words = channel.install_command(INSTALLER, prefix, packages).ok_or(ServerBuildError::BadPlan)?;
-        runner.run("micromamba install", words).await.map_err(|error| match error {
-            ServerBuildError::Step { output, .. } => failure(recipe, CondaError::of_output(&output)),
+    let installer = installation.installer.clone();
+    let files = installation.files.clone();
+    let workspace = blocking(move || {
+        let workspace = prepare(folder.workspace(&Tree::default(), &blobs)?, &installer, LayerKind::Runtime)?;
+        for (name, path) in files {
+            let copy = workspace.source().join(name);
+            fs::copy(path, &copy)?;
+            fs::set_permissions(&copy, Permissions::from_mode(0o644))?;
+        }
+        Ok(workspace)
+    });
+    let workspace = workspace.await?;
+
+    let runner = installer_steps(context, &log, app, &workspace, installation.mirror.as_deref());
+    for words in &installation.commands {
+        runner.run("its installer", words.clone()).await.map_err(|error| match error {
+            ServerBuildError::Step { output, .. } => failure(installation, &output),
             other => other,
         })?;
     }
-    let words = ["sh", "-c", recipe.script, "sh", mirror.as_deref().unwrap_or_default()].map(str::to_owned);
-    runner.run("sh", words.into()).await.map_err(|error| match error {
-        ServerBuildError::Step { output, .. } => {
-            ServerBuildError::Programs { title: recipe.title.clone(), output: last_lines(&output) }
-        }
-        other => other,
-    })?;
-
     let store = context.layers.clone();
     let blobs = context.blobs(app);
-    let layer = blocking(move || {
-        let layer = store.add_shipped(&prefix_in(&workspace), None, &blobs)?;
-        store.remember(key, layer).map(|()| layer)
-    });
-    Ok(layer.await?)
+    Ok(blocking(move || store.add_shipped(&prefix_in(&workspace), None, &blobs)).await?)
 }
 
-fn failure(recipe: &Recipe, error: CondaError) -> ServerBuildError {
-    ServerBuildError::Packages { packages: recipe.title.clone(), error }
-}
-
-fn last_lines(output: &str) -> String {
+fn failure(installation: &Installation, output: &str) -> ServerBuildError {
     let lines = Vec::from_iter(output.lines());
-    lines[lines.len().saturating_sub(LINES_SHOWN)..].join("\n")
+    let output = lines[lines.len().saturating_sub(LINES_SHOWN)..].join("\n");
+    ServerBuildError::Programs { title: installation.title.clone(), output }
 }

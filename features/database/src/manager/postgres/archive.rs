@@ -4,16 +4,19 @@
 
 use super::client::Leader;
 use super::folders::{remove_folder, until_full, write_private};
-use super::{pgbackrest, restore};
-use crate::decide::backups::Stanza;
+use super::pgbackrest;
+use super::restore::{self, Target};
+use crate::decide::backups::{RestorePlan, Stanza};
 use crate::decide::history::{GenerationId, History, ServingPeriod};
 use crate::decide::report::{ArchiveReport, PrimaryReport};
+use crate::decide::restorable;
 use crate::decide::schedule::{ArchiveState, ArchiveStep, TestRestore};
 use crate::decide::settings::Settings;
 use crate::manager::context::{Manager, stop_signal};
 use crate::manager::error::{ManagerError, cannot};
 use crate::manager::problem_log::ProblemLog;
 use crate::manager::program;
+use crate::manager::scratch::Scratch;
 use crate::manager::store::RETRY_PAUSE;
 use regrow_backoff::Backoff;
 use regrow_client::exit::say;
@@ -31,8 +34,6 @@ const FAILURES_TOLERATED: u32 = 2;
 const BACKUP_BACKOFF: Backoff = Backoff::secs(10, 600);
 /// The time that a copy of the archive waits for the first backup.
 const FIRST_BACKUP_TIME_MAX: Duration = Duration::from_secs(60);
-/// Outside the data, so that it is in no backup.
-const TEST_FOLDER: &str = "/tmp/test-restore";
 
 struct Archiver<'a> {
     manager: &'a Manager,
@@ -54,9 +55,9 @@ struct Tests {
 
 pub(in crate::manager) async fn run(manager: &Manager, settings: &Settings) -> Result<(), ManagerError> {
     let stop = stop_signal()?;
-    let repository = pgbackrest::repository(manager);
+    let repository = pgbackrest::repository(&manager.data);
     std::fs::create_dir_all(&repository).map_err(cannot("create", &repository))?;
-    pgbackrest::configure_archive(manager, settings)?;
+    pgbackrest::configure_archive(manager, settings, &manager.data)?;
     let mut server = pgbackrest::start_server()?;
     let tests = std::fs::read(tests_file(manager)).ok().and_then(|json| serde_json::from_slice(&json).ok());
     let mut archiver =
@@ -72,7 +73,7 @@ pub(in crate::manager) async fn run(manager: &Manager, settings: &Settings) -> R
 /// Runs before restic copies the archive. A copy without the newest commits is better than none.
 pub(in crate::manager) async fn flush(manager: &Manager, settings: &Settings) -> Result<(), ManagerError> {
     super::operation::flush_if_possible(manager, settings).await;
-    pgbackrest::configure_archive(manager, settings)?;
+    pgbackrest::configure_archive(manager, settings, &manager.data)?;
     let deadline = Instant::now() + FIRST_BACKUP_TIME_MAX;
     while pgbackrest::stanzas().await?.iter().all(|stanza| stanza.backups.is_empty()) {
         if Instant::now() > deadline {
@@ -81,6 +82,27 @@ pub(in crate::manager) async fn flush(manager: &Manager, settings: &Settings) ->
         tokio::time::sleep(RETRY_PAUSE).await;
     }
     Ok(())
+}
+
+/// Tests a restored copy of the archive's folder, as a restore of the cluster would use it.
+pub(in crate::manager) async fn open_copy(
+    manager: &Manager,
+    settings: &Settings,
+    folder: &Path,
+) -> Result<(), ManagerError> {
+    let history = manager.store.snapshot().await?.control.history.ok_or(ManagerError::NoBackup)?;
+    pgbackrest::configure_archive(manager, settings, folder)?;
+    let scratch = Scratch::new("test-of-copy")?;
+    let test = async {
+        let stanzas = pgbackrest::stanzas().await?;
+        let plan =
+            RestorePlan::of(&History { is_lost: true, ..history }, &stanzas, None).ok_or(ManagerError::EmptyCopy)?;
+        restore::start_planned(&plan, None, &scratch.path().join("data")).await?.stop().await
+    };
+    tokio::select! {
+        result = test => result.map_err(|error| ManagerError::UnusableCopy(Box::new(error))),
+        error = until_full(&manager.data) => Err(error),
+    }
 }
 
 impl Archiver<'_> {
@@ -107,7 +129,7 @@ impl Archiver<'_> {
         let period = history.current;
         self.remove_expired(history).await?;
         let stanzas = pgbackrest::stanzas().await?;
-        store.put(store.keys.archive_report(), &self.report(&stanzas, period.id)).await?;
+        store.put(store.keys.archive_report(), &self.report(&stanzas, history)).await?;
 
         let none = Stanza::default();
         let stanza = Stanza::find(&stanzas, period.id).unwrap_or(&none);
@@ -132,11 +154,15 @@ impl Archiver<'_> {
         }
     }
 
-    fn report(&self, stanzas: &[Stanza], current: GenerationId) -> ArchiveReport {
+    fn report(&self, stanzas: &[Stanza], history: &History) -> ArchiveReport {
+        let current = history.current.id;
+        let repository = pgbackrest::repository(&self.manager.data);
+        let logs = history.periods().map(|period| (period.id, pgbackrest::archived_log(&repository, period.id)));
         let newest = Stanza::find(stanzas, current).and_then(|stanza| stanza.backups.last());
         ArchiveReport {
             generation: Some(current),
             oldest: stanzas.iter().flat_map(|stanza| &stanza.backups).map(|backup| backup.ended).min(),
+            restorable: restorable::spans(history, stanzas, &logs.collect()),
             newest: newest.map(|backup| backup.ended),
             verified: self.tests.succeeded,
             backup_error: self.backup_error.clone().filter(|_| self.failures > FAILURES_TOLERATED),
@@ -178,12 +204,12 @@ impl Archiver<'_> {
         stanza: &Stanza,
         last: Option<TestRestore>,
     ) -> Result<(), ManagerError> {
-        let folder = Path::new(TEST_FOLDER).with_extension(self.manager.instance.group.as_str());
+        let scratch = Scratch::new("test-restore")?;
         let result = tokio::select! {
-            result = restore_for_test(period, stanza, &folder) => result,
+            result = restore_for_test(period, stanza, scratch.path()) => result,
             error = until_full(&self.manager.data) => Err(error),
         };
-        remove_folder(&folder).await?;
+        drop(scratch);
         let earlier_failures = last.map_or(0, |test| test.failures);
         let failures = match &result {
             Ok(()) => 0,
@@ -202,7 +228,7 @@ impl Archiver<'_> {
     }
 
     async fn remove_expired(&self, history: &History) -> Result<(), ManagerError> {
-        let repository = pgbackrest::repository(self.manager);
+        let repository = pgbackrest::repository(&self.manager.data);
         for id in history.expired(now()) {
             for part in ["backup", "archive"] {
                 remove_folder(&repository.join(part).join(id.to_string())).await?;
@@ -215,9 +241,8 @@ impl Archiver<'_> {
 /// pgBackRest compares each file with its checksum, and PostgreSQL each record of the write-ahead log.
 async fn restore_for_test(period: ServingPeriod, stanza: &Stanza, folder: &Path) -> Result<(), ManagerError> {
     let newest = stanza.backups.last().ok_or(ManagerError::NoBackup)?;
-    std::fs::create_dir_all(folder).map_err(cannot("create", folder))?;
-    let standalone = restore::recover(period, stanza, newest, None, &folder.join("data")).await?;
-    standalone.server.of_app().query("select count(*) from pg_class").await?;
+    let standalone = restore::recover(period, stanza, newest, &Target::End, &folder.join("data")).await?;
+    restore::check_app_database(&standalone).await?;
     standalone.stop().await
 }
 

@@ -19,6 +19,10 @@ use tokio::time::Instant;
 const QUERY_TIME_MAX: Duration = Duration::from_secs(30);
 /// The time that the archive gets for the newest part of the write-ahead log.
 const FLUSH_TIME_MAX: Duration = Duration::from_secs(30);
+/// Without a replica, the commits would wait for ever. All of them are repeated if they are lost. The app's limits are for the app.
+const SCRIPT_OPTIONS: &str = "-c synchronous_commit=local -c client_min_messages=error -c statement_timeout=0";
+const CATALOG_OPTIONS: &str = "-c search_path=pg_catalog,pg_temp -c standard_conforming_strings=on \
+    -c default_transaction_read_only=off -c client_encoding=UTF8";
 
 /// The programs of a version, and the server that they connect to.
 #[derive(Clone)]
@@ -70,9 +74,26 @@ impl Server {
     pub(super) fn psql(&self) -> Command {
         let mut command = self.command("psql");
         command.args(["--no-psqlrc", "--quiet", "--no-align", "--tuples-only", "--set=ON_ERROR_STOP=1"]);
-        // Without a replica, these commits would wait for ever. All of them are repeated if they are lost.
-        command.env("PGOPTIONS", "-c synchronous_commit=local -c client_min_messages=error");
+        command.env("PGOPTIONS", SCRIPT_OPTIONS);
         command
+    }
+
+    /// The same for Regrow's own statements in the app's database. Neither the app's functions nor its settings affect them.
+    pub(super) fn catalog_psql(&self) -> Command {
+        let mut command = self.psql();
+        command.env("PGOPTIONS", format!("{SCRIPT_OPTIONS} {CATALOG_OPTIONS}"));
+        command
+    }
+
+    /// Runs a query with [`Server::catalog_psql`] whose only value is JSON.
+    pub(super) async fn read_catalog<T: DeserializeOwned>(&self, sql: &str) -> Result<T, ManagerError> {
+        let json = program::output_for(&mut self.catalog_psql(), sql).await?;
+        serde_json::from_str(&json).map_err(|_| ManagerError::Output("psql"))
+    }
+
+    /// The same server with the clients of the newest version.
+    pub(super) fn with_newest_clients(&self) -> Server {
+        Server { programs: runtime::NEWEST_CLIENTS.into(), ..self.clone() }
     }
 
     /// pg_dump for the app's database. It stays the superuser, because row security can hide rows even from their owner.
@@ -93,7 +114,8 @@ impl Server {
         serde_json::from_str(&self.query(sql).await?).map_err(|_| ManagerError::Output("psql"))
     }
 
-    fn as_login(&self, manager: &Manager, settings: &Settings) -> Server {
+    /// The same as the app connects.
+    pub(super) fn as_login(&self, manager: &Manager, settings: &Settings) -> Server {
         let password = Some(manager.credentials.login(settings.login));
         Server { user: login_role(settings.login), password, ..self.of_app() }
     }

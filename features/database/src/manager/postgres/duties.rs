@@ -4,8 +4,9 @@
 use super::client::{Leader, Server};
 use super::folders::MemberFolder;
 use super::transfer::Transfers;
-use super::{hang, patroni, pgbackrest, quorum, room, setup};
+use super::{collations, hang, patroni, pgbackrest, quorum, room, setup};
 use crate::decide::history::{GenerationId, ServingPeriod};
+use crate::decide::loss::{LossCause, LossReport};
 use crate::decide::primary::PrimaryRound;
 use crate::decide::quorum::FailoverQuorum;
 use crate::decide::report::PrimaryReport;
@@ -16,7 +17,6 @@ use crate::manager::error::ManagerError;
 use crate::manager::problem_log::ProblemLog;
 use regrow_client::exit::say;
 use regrow_model::InstanceId;
-use regrow_model::database::APP_ROLE;
 use regrow_node::clock::now;
 use serde::Deserialize;
 use serde_json::json;
@@ -36,6 +36,8 @@ struct Duties {
     /// It has written a report since it became the primary.
     has_reported: bool,
     standstill: Option<Standstill>,
+    /// The app cannot log in here before this member has become the primary, and has adopted the indexes.
+    has_other_collations: bool,
 }
 
 /// The primary sets its logins and extensions again when any of this changes.
@@ -72,6 +74,8 @@ pub(super) async fn run(manager: &Manager) -> Infallible {
         let history = control.history.as_ref().filter(|_| control.generation_for(&manager.instance).is_some());
         match history.zip(control.settings.as_ref()) {
             Some((history, settings)) => {
+                let has_other_collations = collations::are_readable(control, history.current).is_ok_and(|are| !are);
+                duties.has_other_collations = has_other_collations;
                 log.note("look after PostgreSQL", duties.round(manager, settings, history.current).await);
             }
             None => duties = Duties::default(),
@@ -83,7 +87,7 @@ pub(super) async fn run(manager: &Manager) -> Infallible {
 impl Duties {
     fn pause(&self) -> Duration {
         let is_starting = self.standstill.as_ref().is_some_and(|standstill| standstill.may_be_starting(uptime()));
-        if is_starting { START_PERIOD } else { PERIOD }
+        if is_starting || self.has_other_collations { START_PERIOD } else { PERIOD }
     }
 
     async fn round(
@@ -98,10 +102,10 @@ impl Duties {
         match server.query_json::<Recovery>(RECOVERY).await {
             Ok(Recovery { is_replica: false, .. }) => {
                 self.standstill = None;
-                self.as_primary(manager, settings, period.id, &server).await
+                self.as_primary(manager, settings, period, &server).await
             }
             Ok(Recovery { is_streaming: true, .. }) => {
-                *self = Duties::default();
+                *self = Duties { has_other_collations: self.has_other_collations, ..Duties::default() };
                 if settings.archive == Archive::None {
                     return Ok(());
                 }
@@ -119,15 +123,18 @@ impl Duties {
         &mut self,
         manager: &Manager,
         settings: &Settings,
-        id: GenerationId,
+        period: ServingPeriod,
         server: &Server,
     ) -> Result<(), ManagerError> {
         let store = &manager.store;
-        let setup_error = self.set_up(manager, settings, id, server).await.err().map(|error| error.to_string());
+        let id = period.id;
+        let setup_error = self.set_up(manager, settings, period, server).await.err().map(|error| error.to_string());
         let unarchived_bytes_max = manager.node_size(settings)?.unarchived_max() << 20;
         let quorum: Option<FailoverQuorum> = store.get(store.keys.of_patroni(id, "sync")).await?;
         let round = PrimaryRound {
-            figures: server.query_json(&figures_query()).await?,
+            figures: server.query_json(include_str!("figures.sql")).await?,
+            generation: id,
+            size: settings.size,
             unarchived_bytes_max: (settings.archive != Archive::None).then_some(unarchived_bytes_max),
             is_first: !self.has_reported,
             has_voters: quorum.is_some_and(|quorum| quorum.has_voters()),
@@ -139,6 +146,9 @@ impl Duties {
         store.put(store.keys.of_patroni(id, "config"), &patroni::shared_config(settings, is_strict)).await?;
 
         let earlier: PrimaryReport = store.get(store.keys.primary_report()).await?.unwrap_or_default();
+        if round.has_lost_commits(&earlier) {
+            store.put(store.keys.loss_report(), &LossReport { at: now(), cause: LossCause::MissingLog }).await?;
+        }
         let report = round.report(&earlier, now());
         store.put(store.keys.primary_report(), &report).await?;
         self.has_reported = true;
@@ -149,11 +159,14 @@ impl Duties {
         &mut self,
         manager: &Manager,
         settings: &Settings,
-        id: GenerationId,
+        period: ServingPeriod,
         server: &Server,
     ) -> Result<(), ManagerError> {
+        if self.has_other_collations {
+            collations::adopt(manager, period, server).await?;
+        }
         let mut current = Setup {
-            generation: id,
+            generation: period.id,
             logins: settings.logins.clone(),
             extensions: settings.extensions.clone(),
             passwords_digest: setup::passwords_digest(server).await?,
@@ -217,16 +230,4 @@ async fn other_primary(manager: &Manager, settings: &Settings) -> Option<Instanc
     let leader = Leader::find(manager, settings).await.ok()?;
     let is_other_primary = leader.instance != manager.instance && leader.is_promoted().await;
     is_other_primary.then_some(leader.instance)
-}
-
-fn figures_query() -> String {
-    format!(
-        "select json_build_object(
-            'size_bytes', (select pg_database_size(oid) from pg_database where datname = '{APP_ROLE}'),
-            'lag_bytes', (select json_object_agg(application_name, greatest(pg_current_wal_lsn() - replay_lsn, 0))
-                from pg_stat_replication where state = 'streaming'),
-            'unarchived_segments', count(*),
-            'unarchived_seconds', extract(epoch from now() - min(modification)))
-        from pg_ls_archive_statusdir() where name like '%.ready'"
-    )
 }

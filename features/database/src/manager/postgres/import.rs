@@ -1,18 +1,24 @@
-//! Loads a dump into a new generation. All that it creates belongs to the app's role.
+//! Loads a dump into a new generation. All that it creates belongs to the app's role, and the app's queries keep their results.
 
+use super::SUPERUSER;
 use super::client::Server;
 use super::founding::start_new;
 use super::operation::{RunningOperation, replace_data};
 use super::setup;
+use super::source::Source;
 use crate::decide::dump::SOURCE_VARIABLE;
 use crate::decide::dump::{DumpFormat, DumpScan, LineUse};
+use crate::decide::locale::{Locale, LocaleError};
+use crate::decide::row_security::{self, SecuredTable};
 use crate::decide::settings::Settings;
+use crate::decide::source_settings::{KeptSettings, TIME_ZONE};
 use crate::manager::context::Manager;
 use crate::manager::error::{ManagerError, cannot};
 use crate::manager::program;
 use regrow_client::exit::say;
 use regrow_model::database::APP_ROLE;
-use std::fs::File;
+use std::collections::BTreeMap;
+use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Read};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
@@ -20,9 +26,17 @@ use std::process::Stdio;
 
 /// The rest of a longer line is not looked at.
 const LINE_BYTES_MAX: u64 = 64 << 10;
+const EXTENSION_SCHEMAS: &str =
+    "select to_json(array(select distinct extnamespace::regnamespace::text from pg_extension
+    where extnamespace::regnamespace::text not in ('public', 'pg_catalog') order by 1))";
 
-pub(in crate::manager) async fn run(manager: &Manager, settings: &Settings) -> Result<(), ManagerError> {
-    let fill = async |operation: &RunningOperation<'_>| prepare(manager, settings, operation).await;
+/// `old_roles`: the role that the app had on the other server, and its groups.
+pub(in crate::manager) async fn run(
+    manager: &Manager,
+    settings: &Settings,
+    old_roles: &[String],
+) -> Result<(), ManagerError> {
+    let fill = async |operation: &RunningOperation<'_>| prepare(manager, settings, operation, old_roles).await;
     replace_data(manager, settings, "an import", fill).await
 }
 
@@ -30,84 +44,67 @@ async fn prepare(
     manager: &Manager,
     settings: &Settings,
     operation: &RunningOperation<'_>,
+    old_roles: &[String],
 ) -> Result<u32, ManagerError> {
     let (standalone, version) = start_new(manager, settings, operation).await?;
     let server = standalone.server.of_app();
-    let (dump, format) = receive(&server, operation).await?;
-    let scan = scan(&server, operation, &dump, format).await?;
+    let received = operation.file("dump");
+    let session_settings = receive(&server, &received).await?;
+    let sql = as_sql(&server, operation, received).await?;
+    let scan = scan(&sql).await?;
     let available = server.query("select name from pg_available_extensions").await?;
     scan.check_extensions(&available.lines().collect())?;
+    create_database(&standalone.server, &scan, version).await?;
 
     say("Loading the dump.");
-    // Some objects need a superuser as their owner, and most extensions need one to create them.
-    let create = |role: &String| {
-        format!("do $role$ begin create role {role} superuser; exception when duplicate_object then end $role$;\n")
-    };
-    server.query(&String::from_iter(scan.roles.iter().map(create))).await?;
-    server.query(&format!("alter role {APP_ROLE} superuser")).await?;
-    load(&server, &dump, format).await?;
+    load(&server, &scan, &sql).await?;
     drop_event_triggers(&server).await?;
-    let hand_over = format!(
-        "select format('reassign owned by %I to {APP_ROLE}', rolname) from pg_roles
-             where not rolcanlogin and rolname !~ '^pg_' and rolname <> '{APP_ROLE}' \\gexec
-         select format('alter role %I nosuperuser', rolname) from pg_roles
-             where rolsuper and rolname <> current_user \\gexec
-         analyze;"
-    );
-    program::output_for(&mut server.psql(), &hand_over).await?;
+    let is_own_export = scan.owner.as_deref() == Some(APP_ROLE) && scan.database_is_called(APP_ROLE);
+    let old_roles = if is_own_export && old_roles.is_empty() { &[APP_ROLE.to_owned()] } else { old_roles };
+    let secured: Vec<SecuredTable> = server.read_catalog(include_str!("secured_tables.sql")).await?;
+    program::output_for(&mut server.catalog_psql(), &row_security::statements(&secured, old_roles)?).await?;
+    hand_over(&server).await?;
     setup::extensions(&server, settings).await?;
+    keep_settings(&server, &scan, old_roles.first(), session_settings).await?;
+    server.as_login(manager, settings).query("select count(*) from pg_catalog.pg_class").await?;
     standalone.stop().await?;
     Ok(version)
 }
 
-/// Saves the dump as a file, without compression by gzip.
-async fn receive(server: &Server, operation: &RunningOperation<'_>) -> Result<(PathBuf, DumpFormat), ManagerError> {
-    let received = operation.file("dump");
-    match std::env::var(SOURCE_VARIABLE) {
-        Ok(url) => {
-            say("Dumping the other server.");
-            dump_server(server, &url, &received).await?;
-        }
-        Err(_) => program::run(program::command("cat").stdout(create(&received)?)).await?,
-    }
-    match format_of(&received)? {
-        DumpFormat::Gzip => {
-            let unpacked = operation.file("unpacked");
-            program::run(program::command("gzip").arg("-dc").stdin(open(&received)?).stdout(create(&unpacked)?))
-                .await?;
-            Ok((unpacked.clone(), format_of(&unpacked)?))
-        }
-        format => Ok((received, format)),
-    }
+/// Saves the dump as a file. Returns the settings of a session, if it is from a running server.
+async fn receive(server: &Server, to: &Path) -> Result<BTreeMap<String, String>, ManagerError> {
+    let Ok(url) = std::env::var(SOURCE_VARIABLE) else {
+        program::run(program::command("cat").stdout(create(to)?)).await?;
+        return Ok(BTreeMap::new());
+    };
+    say("Dumping the other server.");
+    let source = Source::at(&url, server)?;
+    let settings = source.settings().await?;
+    source.dump(to).await?;
+    Ok(settings)
 }
 
-async fn dump_server(local: &Server, url: &str, to: &Path) -> Result<(), ManagerError> {
-    let mut url = url::Url::parse(url).map_err(|_| ManagerError::SourceUrl)?;
-    let password = regrow_text::url::unescaped(url.password().unwrap_or_default().as_bytes());
-    let password = String::from_utf8_lossy(&password.map_err(|_| ManagerError::SourceUrl)?).into_owned();
-    if !url.scheme().starts_with("postgres") || url.set_password(None).is_err() {
-        return Err(ManagerError::SourceUrl);
+/// Replaces a compressed file or an archive with plain SQL, and returns its path.
+async fn as_sql(server: &Server, operation: &RunningOperation<'_>, mut dump: PathBuf) -> Result<PathBuf, ManagerError> {
+    if format_of(&dump)? == DumpFormat::Gzip {
+        let unpacked = operation.file("unpacked");
+        program::run(program::command("gzip").arg("-dc").stdin(open(&dump)?).stdout(create(&unpacked)?)).await?;
+        fs::rename(&unpacked, &dump).map_err(cannot("replace", &dump))?;
     }
-    let mut dump = local.command("pg_dump");
-    dump.env_remove("PGUSER").env_remove("PGDATABASE").env("PGPASSWORD", password).env("PGCONNECT_TIMEOUT", "20");
-    program::output(dump.args(["--format=custom", "--no-password", "--dbname", url.as_str(), "--file"]).arg(to))
-        .await
-        .map(drop)
+    if format_of(&dump)? == DumpFormat::Archive {
+        let sql = operation.file("dump.sql");
+        let mut restore = server.with_newest_clients().command("pg_restore");
+        // A subscription would take the changes that are meant for the other server.
+        restore.args(["--create", "--no-acl", "--no-tablespaces", "--no-subscriptions", "--no-statistics"]);
+        program::output(restore.env_remove("PGDATABASE").arg("--file").arg(&sql).arg(&dump)).await?;
+        fs::remove_file(&dump).map_err(cannot("delete", &dump))?;
+        dump = sql;
+    }
+    Ok(dump)
 }
 
-async fn scan(
-    server: &Server,
-    operation: &RunningOperation<'_>,
-    dump: &Path,
-    format: DumpFormat,
-) -> Result<DumpScan, ManagerError> {
-    let mut sql = dump.to_owned();
-    if format == DumpFormat::Archive {
-        sql = operation.file("schema.sql");
-        let mut schema = server.command("pg_restore");
-        program::output(schema.args(["--schema-only", "--no-owner", "--no-acl", "--file"]).arg(&sql).arg(dump)).await?;
-    }
-    let file = File::options().read(true).write(true).open(&sql).map_err(cannot("open", &sql))?;
+async fn scan(sql: &Path) -> Result<DumpScan, ManagerError> {
+    let file = File::options().read(true).write(true).open(sql).map_err(cannot("open", sql))?;
     let scanned = tokio::task::spawn_blocking(move || scan_file(&file)).await;
     let scan = scanned.unwrap_or_else(|error| Err(error.into())).map_err(cannot("read", "the dump"))?;
     scan.check()?;
@@ -132,22 +129,71 @@ fn scan_file(file: &File) -> io::Result<DumpScan> {
     Ok(scan)
 }
 
-async fn load(server: &Server, dump: &Path, format: DumpFormat) -> Result<(), ManagerError> {
-    let mut command = match format {
-        DumpFormat::Archive => {
-            let mut restore = server.command("pg_restore");
-            // A subscription would take the changes that are meant for the other server.
-            restore.args(["--no-owner", "--no-acl", "--no-tablespaces", "--no-subscriptions", "--exit-on-error"]);
-            restore.args(["--role", APP_ROLE, "--dbname", APP_ROLE]).arg(dump);
-            restore
-        }
-        DumpFormat::Gzip | DumpFormat::Sql => {
-            let mut psql = server.psql();
-            psql.args(["--command", &format!("set role {APP_ROLE}"), "--file"]).arg(dump);
-            psql
-        }
+/// Creates the app's database again, with the sort order of the dump.
+async fn create_database(server: &Server, scan: &DumpScan, version: u32) -> Result<(), ManagerError> {
+    if let Some(collation) = &scan.system_collation {
+        return Err(LocaleError::OfSystem(collation.clone()).into());
+    }
+    let Some(statement) = &scan.database else {
+        say("The dump has no `CREATE DATABASE`, so text is sorted by code point. `pg_dump -Fc` keeps the order.");
+        return Ok(());
     };
-    program::run(command.stdin(Stdio::null()).stdout(Stdio::null())).await
+    let options = Locale::of(statement)?.options(version)?;
+    let sql =
+        format!("drop database {APP_ROLE}; create database {APP_ROLE} owner {APP_ROLE} template template0 {options};");
+    server.query(&sql).await.map(drop)
+}
+
+async fn load(server: &Server, scan: &DumpScan, sql: &Path) -> Result<(), ManagerError> {
+    // Some objects need a superuser as their owner, and most extensions need one to create them.
+    let create = |role: &String| {
+        format!("do $role$ begin create role {role} superuser; exception when duplicate_object then end $role$;\n")
+    };
+    let mut preparation = String::from_iter(scan.roles.iter().map(create));
+    preparation += &format!("alter role {APP_ROLE} superuser; set role {APP_ROLE};\n");
+    for (extension, schema) in scan.implied_extensions() {
+        if !scan.schemas.contains(schema) {
+            preparation +=
+                &format!("create schema if not exists {schema}; create extension \"{extension}\" schema {schema};\n");
+        }
+    }
+    server.query(&preparation).await?;
+    let mut psql = server.with_newest_clients().psql();
+    psql.args(["--command", &format!("set role {APP_ROLE}"), "--file"]).arg(sql);
+    program::run(psql.stdin(Stdio::null()).stdout(Stdio::null())).await
+}
+
+/// Gives all objects to the app's role, and leaves no superuser but Regrow's own.
+async fn hand_over(server: &Server) -> Result<(), ManagerError> {
+    let sql = format!(
+        "select format('reassign owned by %I to {APP_ROLE}', rolname) from pg_roles
+             where not rolcanlogin and rolname !~ '^pg_' and rolname <> '{APP_ROLE}' \\gexec
+         select format('alter role %I nosuperuser', rolname) from pg_roles where rolsuper and rolname <> '{SUPERUSER}' \\gexec
+         analyze;"
+    );
+    program::output_for(&mut server.catalog_psql(), &sql).await.map(drop)
+}
+
+async fn keep_settings(
+    server: &Server,
+    scan: &DumpScan,
+    old_role: Option<&String>,
+    of_session: BTreeMap<String, String>,
+) -> Result<(), ManagerError> {
+    let owner = scan.owner.as_deref().map(|owner| owner.trim_matches('"'));
+    let named = old_role.map(String::as_str).filter(|role| *role != row_security::OWNER);
+    let mut kept = KeptSettings::default();
+    kept.add_of_database(&scan.settings);
+    // The session can be an administrator's, so a role that the user has named overrides it.
+    match named {
+        Some(role) => kept.add_of_session(of_session).add_of_role(&scan.settings, role),
+        None => kept.add_of_role(&scan.settings, owner.unwrap_or_default()).add_of_session(of_session),
+    };
+    kept.reach_extensions(&server.read_catalog::<Vec<String>>(EXTENSION_SCHEMAS).await?);
+    if !kept.has(TIME_ZONE) {
+        say("The dump names no time zone, so sessions use UTC. `--from-env` also reads that of the server.");
+    }
+    program::output_for(&mut server.catalog_psql(), &kept.statements()).await.map(drop)
 }
 
 /// They would run functions that the app can change, also when the superuser creates an extension. Heroku's dumps have some.

@@ -3,7 +3,7 @@
 //! Without the store, both keep running as they are. If one of them ends, so does the instance.
 
 use super::folders::{MemberFolder, remove_folder};
-use super::{duties, founding, patroni, pgbackrest};
+use super::{collations, duties, founding, patroni, pgbackrest};
 use crate::decide::history::{GenerationId, History};
 use crate::decide::keys::ControlState;
 use crate::decide::settings::Settings;
@@ -119,7 +119,8 @@ impl Member<'_> {
         if wanted.is_none() {
             return Ok(());
         }
-        let has_changed = patroni::configure(self.manager, settings, history.current).await?;
+        let admits_app = collations::are_readable(control, history.current)?;
+        let has_changed = patroni::configure(self.manager, settings, history.current, admits_app).await?;
         match &self.patroni {
             Some((_, child)) if has_changed => program::signal(child, Signal::HUP),
             Some(_) => {}
@@ -154,8 +155,9 @@ impl Member<'_> {
             let folder = self.folder.generation(*id);
             if folder.exists() {
                 remove_folder(&folder).await?;
-                in_time(store.client()?.delete_range(DeleteRangeRequest::prefix(store.keys.of_patroni(*id, ""))))
-                    .await?;
+                for keys in [store.keys.of_patroni(*id, ""), store.keys.collations(*id)] {
+                    in_time(store.client()?.delete_range(DeleteRangeRequest::prefix(keys))).await?;
+                }
             }
         }
         Ok(())

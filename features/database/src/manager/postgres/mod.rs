@@ -3,6 +3,8 @@
 pub(super) mod archive;
 mod certificates;
 pub(super) mod client;
+mod collations;
+mod dropped;
 mod duties;
 mod folders;
 pub(super) mod founding;
@@ -17,8 +19,10 @@ mod quorum;
 pub(super) mod restore;
 mod room;
 mod setup;
+mod source;
 mod standalone;
 pub(super) mod switchover;
+pub(super) mod tables;
 mod transfer;
 pub(super) mod upgrade;
 

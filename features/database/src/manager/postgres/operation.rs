@@ -5,12 +5,14 @@
 
 use super::client::Leader;
 use super::folders::{MemberFolder, remove_folder, until_full};
-use super::{patroni, room};
+use super::{collations, patroni, room};
 use crate::decide::history::{GenerationId, History, Operation, OperationStage, ServingPeriod};
+use crate::decide::loss::{LossCause, LossReport};
 use crate::decide::quorum::FailoverQuorum;
 use crate::decide::settings::{Archive, Settings};
 use crate::manager::context::Manager;
 use crate::manager::error::{ManagerError, cannot};
+use crate::manager::runtime;
 use crate::manager::store::in_time;
 use regrow_agent::json_key::put;
 use regrow_client::exit::say;
@@ -19,6 +21,7 @@ use regrow_store::{
     Compare, CompareOp, CompareTarget, DeleteRangeRequest, LeaseGrantRequest, LeaseId, Op, PutRequest, Revision, Store,
     TxnRequest,
 };
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -40,6 +43,7 @@ pub(super) struct RunningOperation<'a> {
 }
 
 /// Runs `prepare`, which fills [`RunningOperation::data`] and returns its major version, and switches to that data.
+/// That version must read all its indexes: see [`collations`].
 pub(super) async fn replace_data(
     manager: &Manager,
     settings: &Settings,
@@ -49,7 +53,7 @@ pub(super) async fn replace_data(
     let operation = RunningOperation::begin(manager, settings, title).await?;
     let prepared = operation.in_workspace(operation.prepare(prepare)).await;
     let result = match prepared {
-        Ok(version) => operation.switch_to(operation.record.id, version).await,
+        Ok(version) => operation.switch_to_own(version).await,
         Err(error) => Err(ManagerError::Unchanged(Box::new(error))),
     };
     // The member deletes the workspace. A switch whose response was lost may need it.
@@ -76,7 +80,7 @@ pub(in crate::manager) async fn undo(manager: &Manager, settings: &Settings) -> 
     let result = match operation.history.as_ref().and_then(History::previous) {
         // Patroni would wait for ever for a member that has it.
         Some(previous) if MemberFolder(&manager.data).has(previous.id) => {
-            operation.switch_to(previous.id, previous.version).await
+            operation.switch_to(previous.id, previous.version, Vec::new()).await
         }
         Some(_) | None => Err(ManagerError::NoWayBack),
     };
@@ -109,10 +113,12 @@ pub(in crate::manager) async fn wait_until_serving(manager: &Manager, settings: 
             && leader.is_promoted().await
         {
             let replicas = leader.server.query(SYNCHRONOUS_REPLICAS).await;
-            if !settings.is_replicated() || replicas.is_ok_and(|count| count != "0") {
+            let has_replica = !settings.is_replicated() || replicas.is_ok_and(|count| count != "0");
+            let control = manager.store.snapshot().await.map(|snapshot| snapshot.control).unwrap_or_default();
+            if has_replica && collations::are_readable(&control, leader.period)? {
                 return Ok(());
             }
-            if !std::mem::replace(&mut has_said_why, true) {
+            if !has_replica && !std::mem::replace(&mut has_said_why, true) {
                 say("Commits wait until a replica has a copy.");
             }
             last_seen = Instant::now();
@@ -253,10 +259,28 @@ impl<'a> RunningOperation<'a> {
         ManagerError::LeaseLost
     }
 
-    async fn switch_to(&self, id: GenerationId, version: u32) -> Result<(), ManagerError> {
+    /// Switches to the data that it has prepared.
+    async fn switch_to_own(&self, version: u32) -> Result<(), ManagerError> {
+        let Manager { store, instance, address, .. } = self.manager;
+        let id = self.record.id;
+        // A primary outlasts an outage of the store only with this key. Patroni writes it too, but some seconds after its start.
+        let failsafe = BTreeMap::from([(instance, patroni::url(self.settings, address, "/patroni"))]);
+        let mut further = vec![
+            Op::Put(put(store.keys.of_patroni(id, "failsafe"), &failsafe)),
+            Op::Put(put(store.keys.collations(id), &runtime::collation_library(version)?)),
+        ];
+        if self.history.as_ref().is_some_and(|history| history.is_lost) {
+            let loss = LossReport { at: now(), cause: LossCause::RestoredFromArchive };
+            further.push(Op::Put(put(store.keys.loss_report(), &loss)));
+        }
+        self.switch_to(id, version, further).await
+    }
+
+    async fn switch_to(&self, id: GenerationId, version: u32, mut further: Vec<Op>) -> Result<(), ManagerError> {
         let history = History::after(self.history.as_ref(), ServingPeriod { id, version, since: now() });
         let config = patroni::shared_config(self.settings, self.settings.is_replicated());
-        self.commit(&history, vec![Op::Put(put(self.manager.store.keys.of_patroni(id, "config"), &config))]).await
+        further.push(Op::Put(put(self.manager.store.keys.of_patroni(id, "config"), &config)));
+        self.commit(&history, further).await
     }
 
     async fn commit(&self, history: &History, mut further: Vec<Op>) -> Result<(), ManagerError> {

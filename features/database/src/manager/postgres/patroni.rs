@@ -1,9 +1,10 @@
-//! The configuration and the API of Patroni. Source: Patroni 4's "YAML Configuration Settings" and "REST API".
+//! The configuration and the API of Patroni. Source: Patroni 5's "YAML Configuration Settings" and "REST API".
 
 use super::certificates::{KEY, SERVER_CERTIFICATE};
 use super::folders::{MemberFolder, update_private};
 use super::{BASE_PARAMETERS, REPLICATION_USER, RUN_FOLDER, SUPERUSER, pgbackrest};
 use crate::decide::history::{GenerationId, ServingPeriod};
+use crate::decide::primary::confirmations_needed;
 use crate::decide::settings::{Archive, Settings};
 use crate::manager::context::Manager;
 use crate::manager::error::ManagerError;
@@ -14,6 +15,7 @@ use http::HeaderValue;
 use http::header::{AUTHORIZATION, CONTENT_TYPE};
 use regrow_http::tls::Tls;
 use regrow_http::{Request, Response, Target, authority};
+use regrow_model::database::APP_ROLE;
 use regrow_model::spec::Engine;
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -25,22 +27,26 @@ const SERVICE_FILE: &str = "/run/postgresql/service.conf";
 /// libpq's defaults for all that Patroni starts. With the kernel's, a pg_rewind or a pg_basebackup would wait two hours for a
 /// primary that has lost power.
 const SERVICE: &str = "[member]\nkeepalives_idle=30\nkeepalives_interval=10\nkeepalives_count=3\n";
+/// Patroni's own name for a replica that does not exist.
+const NO_REPLICA: &str = "__patroni_strict_sync_replica_placeholder__";
 const API_USER: &str = "regrow";
 const RESPONSE_BYTES_MAX: usize = 4_096;
 const READ_TIME_MAX: Duration = Duration::from_secs(10);
 /// A switchover responds when it has ended.
 const CHANGE_TIME_MAX: Duration = Duration::from_secs(30);
 
-/// Writes this member's configuration, and returns whether it has changed.
+/// Writes this member's configuration, and returns whether it has changed. `admits_app`: see `collations`.
 pub(super) async fn configure(
     manager: &Manager,
     settings: &Settings,
     period: ServingPeriod,
+    admits_app: bool,
 ) -> Result<bool, ManagerError> {
     let ports = settings.ports();
     let api = authority(&manager.address, ports.failover);
     let server = authority(&manager.address, ports.server);
     let credentials = &manager.credentials;
+    let app_method = if admits_app { "scram-sha-256" } else { "reject" };
     // Without the section `bootstrap`, Patroni never creates a database by itself.
     let config = json!({
         "name": manager.instance,
@@ -73,12 +79,13 @@ pub(super) async fn configure(
             },
             "pg_hba": [
                 "local all all trust",
+                format!("host all +{APP_ROLE} all {app_method}"),
                 "host all all all scram-sha-256",
                 format!("host replication {REPLICATION_USER} all scram-sha-256"),
             ],
             "basebackup": [
                 {"checkpoint": "fast"},
-                // With a slot, pg_basebackup would confirm commits like a replica, although a failed copy is deleted.
+                // With a slot, pg_basebackup could confirm commits like a replica, although a failed copy is deleted.
                 // Patroni's own slot for the member keeps the log.
                 "no-slot",
                 // One damaged page must not leave the primary without replicas. The archive reports it.
@@ -89,9 +96,9 @@ pub(super) async fn configure(
             "parameters": parameters(manager, settings, period)?,
         },
     });
-    // If Patroni promotes a member that has no replica, it removes its own value of this parameter, even in strict mode.
+    // Commits wait also if Patroni has no value of its own for this parameter, as Patroni 4 after a promotion without replicas.
     let is_strict = is_strict(manager, settings, period.id).await?;
-    let guard = if is_strict { "synchronous_standby_names = 'ANY 1 (*)'\n" } else { "" };
+    let guard = if is_strict { format!("synchronous_standby_names = 'ANY 1 ({NO_REPLICA})'\n") } else { String::new() };
     let has_base_changed = update_private(BASE_CONFIG.as_ref(), &format!("{BASE_PARAMETERS}{guard}"))?;
     Ok(update_private(CONFIG.as_ref(), &config.to_string())? || has_base_changed)
 }
@@ -120,7 +127,7 @@ pub(super) fn shared_config(settings: &Settings, is_strict: bool) -> Value {
         "retry_timeout": 6,
         "synchronous_mode": "quorum",
         "synchronous_mode_strict": is_strict,
-        "synchronous_node_count": (settings.size / 2).max(1),
+        "synchronous_node_count": confirmations_needed(settings.size),
         // The primary stays while the store is down, as long as all replicas see it.
         "failsafe_mode": true,
         // The quorum has all acknowledged commits. A limit would only prevent the failover after a large unfinished transaction.

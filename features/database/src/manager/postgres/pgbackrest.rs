@@ -5,6 +5,7 @@ use super::folders::update_private;
 use super::{RUN_FOLDER, SUPERUSER};
 use crate::decide::backups::{Backup, Stanza};
 use crate::decide::history::GenerationId;
+use crate::decide::restorable::ArchivedLog;
 use crate::decide::settings::{Archive, Settings};
 use crate::manager::context::Manager;
 use crate::manager::error::{ManagerError, cannot};
@@ -13,6 +14,7 @@ use crate::manager::runtime::PGBACKREST;
 use regrow_model::Time;
 use serde::Deserialize;
 use std::collections::BTreeSet;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use tokio::process::{Child, Command};
 
@@ -37,6 +39,7 @@ struct BackupInfo {
     #[serde(rename = "type")]
     kind: String,
     timestamp: BackupSeconds,
+    archive: BackupSegments,
     /// It has found pages with wrong checksums.
     #[serde(default)]
     error: bool,
@@ -46,6 +49,11 @@ struct BackupInfo {
 struct BackupSeconds {
     start: u64,
     stop: u64,
+}
+
+#[derive(Deserialize)]
+struct BackupSegments {
+    start: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -61,9 +69,24 @@ struct StatusInfo {
 /// `info` exits with 0 and names a stanza `[invalid]` if it cannot read the repository.
 const UNREADABLE_STATUS: u32 = 99;
 
-/// The folder of the archive that has the backups.
-pub(super) fn repository(manager: &Manager) -> PathBuf {
-    manager.data.join("repository")
+/// The folder with the backups, in that of the archive.
+pub(super) fn repository(archive: &Path) -> PathBuf {
+    archive.join("repository")
+}
+
+/// The segments of a generation. They are in `archive/STANZA/VERSION/ID/`.
+pub(super) fn archived_log(repository: &Path, id: GenerationId) -> ArchivedLog {
+    let entries = |folder: PathBuf| std::fs::read_dir(folder).into_iter().flatten().flatten();
+    let versions = entries(repository.join("archive").join(id.to_string()));
+    let files = versions.flat_map(|version| entries(version.path())).flat_map(|folder| entries(folder.path()));
+    let mut log = ArchivedLog::default();
+    for file in files {
+        if let Ok(metadata) = file.metadata() {
+            let archived = Time((metadata.mtime() * 1_000 + metadata.mtime_nsec() / 1_000_000).unsigned_abs());
+            log.add(&file.file_name().to_string_lossy(), archived);
+        }
+    }
+    log
 }
 
 /// Writes the configuration of a member, or of a command beside one.
@@ -81,8 +104,9 @@ pub(super) fn configure_member(manager: &Manager, settings: &Settings) -> Result
     configure(manager, ports.backup, &options)
 }
 
-pub(super) fn configure_archive(manager: &Manager, settings: &Settings) -> Result<(), ManagerError> {
-    let path = format!("repo1-path={}", repository(manager).display());
+/// `archive`: its folder, or a copy of that.
+pub(super) fn configure_archive(manager: &Manager, settings: &Settings, archive: &Path) -> Result<(), ManagerError> {
+    let path = format!("repo1-path={}", repository(archive).display());
     let retention = ["repo1-retention-full-type=time", "repo1-retention-full=7"];
     let options =
         Vec::from_iter([&path, "repo1-bundle=y", "start-fast=y"].into_iter().chain(retention).map(str::to_owned));
@@ -163,6 +187,7 @@ impl From<StanzaInfo> for Stanza {
             is_full: backup.kind == "full",
             began: Time(backup.timestamp.start * 1_000),
             ended: Time((backup.timestamp.stop + 1) * 1_000),
+            first_segment: backup.archive.start.unwrap_or_default(),
             has_damaged_pages: backup.error,
             label: backup.label,
         };

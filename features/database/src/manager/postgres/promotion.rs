@@ -2,12 +2,14 @@
 
 use super::client::Leader;
 use super::patroni;
+use crate::decide::loss::{LossCause, LossReport};
 use crate::decide::promotion::{ReplicaProgress, furthest};
 use crate::decide::settings::Settings;
 use crate::manager::context::Manager;
 use crate::manager::error::ManagerError;
 use regrow_client::exit::say;
 use regrow_model::InstanceId;
+use regrow_node::clock::now;
 use serde_json::json;
 use std::collections::BTreeMap;
 
@@ -20,6 +22,9 @@ pub(in crate::manager) async fn run(manager: &Manager, settings: &Settings) -> R
         Err(error) => return Err(error),
     }
     let candidate = furthest(&replicas).ok_or(ManagerError::NoReplica)?;
+    // Before the request, because this command may not live to see its response.
+    let loss = LossReport { at: now(), cause: LossCause::ForcedPromotion };
+    manager.store.put(manager.store.keys.loss_report(), &loss).await?;
     let url = patroni::url(settings, &settings.members[candidate], "/failover");
     let response = patroni::post(manager, &url, &json!({"candidate": candidate})).await?;
     if !response.is_success() {

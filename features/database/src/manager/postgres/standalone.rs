@@ -3,6 +3,7 @@
 use super::client::Server;
 use super::folders::write_private;
 use super::{BASE_PARAMETERS, RUN_FOLDER, SUPERUSER, pgbackrest};
+use crate::decide::locale::DEFAULT_LOCALE;
 use crate::manager::error::{ManagerError, cannot};
 use crate::manager::program;
 use regrow_sys::file::if_exists;
@@ -15,12 +16,14 @@ use tokio::process::Child;
 /// It only names the socket.
 const PORT: u16 = 5432;
 /// Its data counts only when it is complete, and is synced then.
-const PARAMETERS: [&str; 7] = [
+const PARAMETERS: [&str; 8] = [
     "listen_addresses=",
     "archive_mode=off",
     "hot_standby=off",
     "fsync=off",
     "shared_buffers=32MB",
+    // `dropped` reads the end of the replayed log.
+    "wal_keep_size=64MB",
     "log_min_messages=error",
     "log_min_error_statement=panic",
 ];
@@ -34,7 +37,7 @@ pub(super) struct Standalone {
 /// Creates empty data. Its sort order depends on no library, so it is the same on all nodes and in all versions.
 pub(super) async fn initdb(version: u32, data: &Path) -> Result<(), ManagerError> {
     let mut initdb = Server::local(version, PORT)?.command("initdb");
-    initdb.args(["--encoding=UTF8", "--locale=C.UTF-8", "--data-checksums", "--no-sync", "--auth=trust"]);
+    initdb.args(["--encoding=UTF8", "--locale", DEFAULT_LOCALE, "--data-checksums", "--no-sync", "--auth=trust"]);
     program::output(initdb.arg("--username").arg(SUPERUSER).arg("--pgdata").arg(data)).await.map(drop)
 }
 

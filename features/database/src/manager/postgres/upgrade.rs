@@ -1,6 +1,7 @@
 //! Converts a copy of the data to a newer major version. The database is stopped meanwhile, so that the copy lacks no commit.
 
 use super::client::{Leader, Server};
+use super::collations::{self, Scope};
 use super::folders::MemberFolder;
 use super::operation::{RunningOperation, flush_if_possible, replace_data};
 use super::standalone::{Standalone, initdb, remove_patroni};
@@ -62,8 +63,9 @@ async fn prepare(
     upgrade.arg("--old-datadir").arg(&copy).arg("--new-datadir").arg(operation.data());
     program::output(upgrade.env("PGPORT", "5432")).await?;
 
-    // pg_upgrade leaves out the planner's statistics.
     let standalone = Standalone::start(version, &operation.data()).await?;
+    collations::rebuild_indexes(&standalone.server, Scope::All).await?;
+    // pg_upgrade leaves out some of the planner's statistics.
     program::output_for(&mut standalone.server.of_app().psql(), &format!("{UPDATE_EXTENSIONS}\nanalyze;")).await?;
     standalone.stop().await?;
     Ok(version)

@@ -13,6 +13,9 @@ use std::path::PathBuf;
 pub(super) const SERVER_FILE: &str = "/run/valkey/valkey.conf";
 pub(super) const SENTINEL_FILE: &str = "/run/valkey/sentinel.conf";
 
+/// The folder with a server's data, inside its own.
+pub(super) const FILES: &str = "appendonlydir";
+
 pub(super) const REPLICA_PRIORITY: u8 = 100;
 
 /// The app may use all commands but those that would undo the replication or the persistence, or show a password.
@@ -40,7 +43,7 @@ pub(super) fn app_passwords(manager: &Manager, settings: &Settings) -> Vec<Strin
 
 /// The folder with the server's data.
 pub(super) fn files(manager: &Manager) -> PathBuf {
-    manager.data.join("appendonlydir")
+    manager.data.join(FILES)
 }
 
 pub(super) fn is_empty(manager: &Manager) -> bool {
@@ -50,6 +53,8 @@ pub(super) fn is_empty(manager: &Manager) -> bool {
 fn server(manager: &Manager, settings: &Settings, primary: &str) -> Result<Vec<String>, ManagerError> {
     let port = settings.ports().server;
     let admin = manager.credentials.superuser();
+    // Its files may have more than its share of the node. The limit is lowered when their size is known.
+    let alone = Settings { neighbours: Default::default(), ..settings.clone() };
     let mut lines = vec![
         format!("bind {}", manager.address),
         format!("port {port}"),
@@ -57,7 +62,7 @@ fn server(manager: &Manager, settings: &Settings, primary: &str) -> Result<Vec<S
         format!("dir {}", json!(manager.data)),
         "appendonly yes".to_owned(),
         "save \"\"".to_owned(),
-        format!("maxmemory {}mb", manager.node_size(settings)?.valkey_memory()),
+        format!("maxmemory {}mb", manager.node_size(&alone)?.valkey_memory()),
         // Queues of jobs must not lose entries.
         "maxmemory-policy noeviction".to_owned(),
         format!("user default on {} {APP_PERMISSIONS}", app_passwords(manager, settings).join(" ")),

@@ -13,6 +13,7 @@ use axum::http::StatusCode;
 use axum::routing::get;
 use regrow_model::InstanceId;
 use regrow_model::spec::Engine;
+use regrow_node::clock::now;
 use regrow_redis_client::address::Address;
 use regrow_redis_client::info::Info;
 use regrow_redis_client::resp::Command;
@@ -96,22 +97,31 @@ async fn own_role(manager: &Manager, settings: &Settings) -> Result<Role, Manage
 
 async fn do_duties(manager: &Manager, mut role: watch::Receiver<Role>) -> Infallible {
     let mut log = ProblemLog::default();
+    let mut applied_share = None;
     loop {
         let current = *role.borrow_and_update();
         if current != Role::NotReady {
-            log.note("look after Valkey", apply_settings(manager, current).await);
+            log.note("look after Valkey", apply_settings(manager, current, &mut applied_share).await);
         }
         let _ = tokio::time::timeout(DUTY_PERIOD, role.changed()).await;
     }
 }
 
-async fn apply_settings(manager: &Manager, role: Role) -> Result<(), ManagerError> {
+/// `applied_share`: the share of the node's memory for which the server's limit was last set.
+async fn apply_settings(manager: &Manager, role: Role, applied_share: &mut Option<u64>) -> Result<(), ManagerError> {
     let store = &manager.store;
     let settings = &store.settings().await?;
     let mut server = server_at(manager, settings, &manager.address).await?;
     server.ok(&Command::new("ACL").args(["SETUSER", "default"]).args(config::app_passwords(manager, settings))).await?;
     server.ok(&Command::new("CONFIG").args(["SET", "replica-priority"]).number(config::REPLICA_PRIORITY)).await?;
     let info = server.info().await?;
+    let node_size = manager.node_size(settings)?;
+    if *applied_share != Some(node_size.valkey_memory()) {
+        let [current, used] = ["maxmemory", "used_memory"].map(|name| info.number(name).map_or(0, i64::unsigned_abs));
+        let limit = node_size.next_valkey_limit(current, used).to_string();
+        server.ok(&Command::new("CONFIG").args(["SET", "maxmemory", &limit])).await?;
+        *applied_share = Some(node_size.valkey_memory());
+    }
     // A single instance that grows must not refuse writes while its first replica copies the data.
     let lag_bytes = lag_bytes(settings, &info);
     if !settings.is_replicated() || role == Role::Replica || !lag_bytes.is_empty() {
@@ -123,7 +133,13 @@ async fn apply_settings(manager: &Manager, role: Role) -> Result<(), ManagerErro
         return Ok(());
     }
     store.put(store.keys.primary(), &manager.instance).await?;
+    let earlier: PrimaryReport = store.get(store.keys.primary_report()).await?.unwrap_or_default();
+    let lacks_replicas = lag_bytes.len() + 1 < settings.size as usize;
+    let clients = info.number("connected_clients").zip(info.number("maxclients"));
     let report = PrimaryReport {
+        lacks_replicas_since: lacks_replicas.then(|| earlier.lacks_replicas_since.unwrap_or_else(now)),
+        // At the limit itself, the server refuses this manager too.
+        lacks_connections: clients.is_some_and(|(connected, limit)| connected >= limit - limit / 20),
         version: Some(settings.first_version),
         // Whole MiB, so that an idle database writes no reports.
         size_bytes: info.number("used_memory").map(|bytes| bytes.unsigned_abs().next_multiple_of(1 << 20)),

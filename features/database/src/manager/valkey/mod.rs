@@ -1,8 +1,11 @@
 //! Valkey: each member runs a server and a Sentinel. A failover can lose the last writes.
 
+pub(super) mod backup;
 pub(super) mod client;
 mod config;
+pub(super) mod import;
 pub(super) mod member;
+mod standalone;
 mod start;
 
 use super::context::Manager;

@@ -6,6 +6,7 @@ use crate::features::data::risk::DataRisk;
 use crate::features::data::{self, mounts, split};
 use crate::features::group::reaches;
 use crate::features::route::has_domain;
+use regrow_model::app::App;
 use regrow_model::data::{DataState, Dataset, names_file};
 use regrow_model::key::{Change, Record};
 use regrow_model::observed::Data;
@@ -19,6 +20,9 @@ impl DataEdit<'_> {
         else {
             return;
         };
+        // The data of a deploy that was rolled back is no surprise to the next one.
+        let is_retry = App::all(self.view).any(|app| has_just_failed(app, name));
+        let is_new = !self.view.groups.contains_key(name) && !is_retry;
         let slots = self.records.iter_mut().filter(|(id, _)| id.group == *name);
         let risks = self.risks.entry(name.clone()).or_default();
         for (id, data) in slots {
@@ -27,8 +31,7 @@ impl DataEdit<'_> {
             if is_named || data.state == DataState::Unidentified {
                 if let Some(from) = runs_on.filter(|node| **node != data.node) {
                     risks.push(DataRisk::Returns { instance: id.clone(), from: from.clone(), to: data.node.clone() });
-                } else if !self.view.groups.contains_key(name) && data::of(self.view, id).is_some_and(|old| exists(old))
-                {
+                } else if is_new && data::of(self.view, id).is_some_and(|old| exists(old)) {
                     risks.push(DataRisk::Inherited { instance: id.clone(), node: data.node.clone() });
                 }
                 continue;
@@ -122,4 +125,10 @@ impl DataEdit<'_> {
 fn exists(data: &Data) -> bool {
     data.state == DataState::Unidentified
         || data.datasets.iter().any(|dataset| dataset.has_files || !names_file(&dataset.location))
+}
+
+/// Whether the group was new in the app's last deploy, which has failed.
+fn has_just_failed(app: App<'_>, group: &Name) -> bool {
+    let last = app.state.commits.iter().rfind(|commit| !commit.verdict.is_pending());
+    last.is_some_and(|commit| commit.verdict.is_bad()) && app.state.failed_groups.contains(group)
 }

@@ -21,10 +21,17 @@ use regrow_model::{Key, View};
 use std::collections::BTreeSet;
 
 /// The changes to the restored store. `keys`: all records in it. `cluster`: the summary in the same backup.
-pub fn changes(mut view: View, keys: Vec<Key>, cluster: &ClusterSummary, location: &BackupLocation) -> Vec<Change> {
+/// `generation`: see [`ClusterBackups::generation`].
+pub fn changes(
+    mut view: View,
+    keys: Vec<Key>,
+    cluster: &ClusterSummary,
+    location: &BackupLocation,
+    generation: u32,
+) -> Vec<Change> {
     let listings = view.members.values().filter_map(|member| member.listing.clone()).map(Key::Listing);
     let mut changes = Vec::from_iter(keys.into_iter().filter(is_of_old_machines).chain(listings).map(Change::Delete));
-    for record in at_location(&view, cluster, location) {
+    for record in at_location(&view, cluster, location, generation) {
         view.put(record.clone(), view.revision);
         changes.push(Change::Put(record));
     }
@@ -50,7 +57,7 @@ fn lost_databases(view: &View) -> Vec<Change> {
 }
 
 /// The settings and the catalogs, with only the repositories of the target. The target may have been copied to a new place.
-fn at_location(view: &View, summary: &ClusterSummary, location: &BackupLocation) -> Vec<Record> {
+fn at_location(view: &View, summary: &ClusterSummary, location: &BackupLocation, generation: u32) -> Vec<Record> {
     let old_place = slot::settings(view).to.map(BackupPlace::Offsite);
     let moved = |catalog: &BackupCatalog| {
         let mut repositories = catalog.repositories.clone();
@@ -62,9 +69,8 @@ fn at_location(view: &View, summary: &ClusterSummary, location: &BackupLocation)
     };
     let of_slots = view.data_backups.iter().map(|(id, catalog)| Record::DataBackup(id.clone(), moved(catalog)));
     let mut records = Vec::from_iter(of_slots);
-    if let Some(known) = &view.cluster_backups {
-        records.push(Record::ClusterBackups(ClusterBackups { catalog: moved(&known.catalog), ..Default::default() }));
-    }
+    let catalog = view.cluster_backups.as_ref().map(|known| moved(&known.catalog)).unwrap_or_default();
+    records.push(Record::ClusterBackups(ClusterBackups { catalog, generation, ..Default::default() }));
     if let Some(mut cluster) = view.cluster.as_deref().cloned() {
         let settings = cluster.backups.get_or_insert_default();
         settings.to = Some(location.target.clone());

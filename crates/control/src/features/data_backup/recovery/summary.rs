@@ -18,6 +18,8 @@ pub(super) const ACCESS_KEY_ID: &str = "AWS_ACCESS_KEY_ID";
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ClusterSummary {
+    /// The name in its spec.
+    pub name: Option<Name>,
     /// Its `backups.to`.
     pub target: String,
     /// `AWS_ENDPOINT_URL` in its `backups.environment`.
@@ -103,6 +105,7 @@ impl ClusterSummary {
             (slot.id.clone(), OldData { node: slot.node.clone(), backup })
         };
         ClusterSummary {
+            name: view.cluster.as_ref().map(|cluster| cluster.name.clone()),
             endpoint: settings.environment.get(ENDPOINT).cloned(),
             access_key_id: settings.environment.get(ACCESS_KEY_ID).cloned(),
             nodes: names.map(|name| (name.clone(), node(name))).collect(),

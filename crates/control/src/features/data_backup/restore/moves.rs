@@ -192,8 +192,14 @@ fn sharing(view: &View, id: &InstanceId, node: &Name) -> Vec<InstanceId> {
 /// The snapshots stay in the cluster: that is quicker than an off-site target, and a worker can reach them.
 fn part(view: &View, slot: &DataSlot, to: &Name) -> RestorePart {
     let contents = slot.sources.iter().map(|source| {
-        let content =
-            BackupContent { path: source.path.clone(), files: 0, bytes: 0, user: source.user, dumps: Vec::new() };
+        let content = BackupContent {
+            path: source.path.clone(),
+            files: 0,
+            bytes: 0,
+            user: source.user,
+            dumps: Vec::new(),
+            left_out: Vec::new(),
+        };
         (source.location.clone(), content)
     });
     RestorePart {

@@ -240,8 +240,12 @@ fn doubts(slot: &DataSlot, (repository, backup): FoundBackup<'_>, all: &[FoundBa
     } else if backup.changed_meanwhile {
         doubts.push(format!("files changed while {title} was made, so they may not fit together"));
     }
+    for database in backup.contents.values().flat_map(|content| &content.left_out) {
+        let engine = database.engine;
+        doubts.push(format!("{title} has no files of {engine}; afterwards, load the dump of its `backup.command`"));
+    }
     if backup.integrity() == Some(Integrity::CorruptDatabase) {
-        doubts.push(format!("{title} has a corrupt SQLite database, or a dump that could not be loaded"));
+        doubts.push(format!("{title} has a database that its program could not open"));
     }
     if repository.is_damaged {
         doubts.push(format!("{title} is in a damaged repository; if it cannot be read, nothing is changed"));

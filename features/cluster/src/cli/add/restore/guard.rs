@@ -1,4 +1,4 @@
-//! Makes sure that the cluster is lost. Two clusters at one target would delete each other's backups.
+//! Makes sure that the cluster is lost. The restored cluster takes the target over, so the old one would make no more backups.
 
 use super::super::destination::contexts_for;
 use crate::wire::LostCluster;
@@ -52,10 +52,17 @@ async fn responding_node(context: &Context) -> Option<Name> {
     (!info.authority.is_empty()).then_some(info.node)
 }
 
-/// Whether the restored cluster will exist beside the real one.
-pub(super) fn is_drill(lost: &LostCluster, location: &BackupLocation, context: &Context) -> bool {
+/// Whether the restored cluster will exist beside the real one. `given_name`: the value of `--cluster`.
+pub(super) fn is_drill(
+    lost: &LostCluster,
+    location: &BackupLocation,
+    context: &Context,
+    given_name: Option<&Name>,
+) -> bool {
     let manifest = &lost.search.chosen.manifest;
     let contexts = contexts_for(&manifest.authority);
     let has_other_context = contexts.iter().any(|name| *name != context.name);
-    !location.is_target_of(&manifest.cluster) && (has_other_context || !lost.running.is_empty())
+    let has_other_name = given_name.zip(manifest.cluster.name.as_ref()).is_some_and(|(given, real)| given != real);
+    let is_copy = !location.is_target_of(&manifest.cluster);
+    is_copy && (has_other_name || has_other_context || !lost.running.is_empty())
 }

@@ -50,7 +50,7 @@ const S3_VARIABLES: [&str; 5] =
 ///
 /// For S3, set AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and the other variables of
 /// `backups.environment` in this shell. After an interruption or a failure, run the same
-/// command again.
+/// command again. A script needs --yes.
 ///
 /// Examples:
 ///   regrow cluster restore --from s3://my-bucket/prod root@10.0.1.1 root@10.0.1.2 root@10.0.1.3
@@ -118,19 +118,20 @@ impl Restore {
         combined("not all machines can become nodes, so nothing was restored", &failures)?;
         print(&report::backups(&lost.search, &source.location, now()))?;
         show(&candidates, &destination, "restores the store")?;
-        let is_drill = guard::is_drill(&lost, &source.location, &context);
+        let is_drill = guard::is_drill(&lost, &source.location, &context, self.cluster.as_ref());
         let mut warnings = report::warnings(&lost.search, &candidates);
         if is_drill {
             warnings.push(report::drill(&context.name));
         } else {
             warnings.extend(report::changed_settings(cluster, &source.location));
+            warnings.extend(report::takeover(cluster, &source.location));
         }
         warnings.iter().for_each(|warning| say(format!("Warning: {}", plain(warning))));
         let checked = preflight.check(&candidates).await?;
         if self.flags.dry_run {
             return Ok(());
         }
-        self.flags.confirm().await?;
+        self.flags.confirm_explicitly().await?;
         programs::fetch(&candidates, &packages).await?;
         checked.open_firewalls().await?;
 

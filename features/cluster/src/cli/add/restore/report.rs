@@ -79,10 +79,17 @@ pub(super) fn changed_settings(cluster: &ClusterSummary, location: &BackupLocati
     warnings
 }
 
+pub(super) fn takeover(cluster: &ClusterSummary, location: &BackupLocation) -> Option<String> {
+    let target = &location.target;
+    location
+        .is_target_of(cluster)
+        .then(|| format!("if the old cluster returns, it writes no more backups to {target}."))
+}
+
 pub(super) fn drill(name: &Name) -> String {
     format!(
-        "this is a drill, beside the real cluster. It gets the name {name}, and runs the same apps, schedules and \
-         notifications. Only commands with `--context {name}` use it."
+        "this is a drill, beside the real cluster. It gets the name {name} and runs the same apps, but runs no \
+         schedules, sends no notifications and changes no DNS records. Only commands with `--context {name}` use it."
     )
 }
 

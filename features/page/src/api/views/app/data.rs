@@ -35,7 +35,7 @@ fn databases(from @ AppSources { app, buttons, .. }: AppSources<'_>) -> Markup {
 
 fn database(AppSources { buttons, .. }: AppSources<'_>, database: &DatabaseStatus) -> Markup {
     let report = &database.report;
-    let tone = if database.primary.is_some() && report.problems.is_empty() { Tone::Good } else { Tone::Bad };
+    let tone = if database.primary.is_some() && !report.is_degraded() { Tone::Good } else { Tone::Bad };
     let fields = [("database", database.name.as_str())];
     let button = |verb| buttons.link(verb, &fields);
     let is_postgres = database.engine == Engine::Postgres;
@@ -45,8 +45,12 @@ fn database(AppSources { buttons, .. }: AppSources<'_>, database: &DatabaseStatu
         ul.facts {
             li { (database.summary()) }
             li { (counted(database.size as usize, "instance")) @if let Some(variable) = &database.variable { "; its variable is " code { (variable) } } }
-            @if let Some((newest, oldest)) = report.newest_backup.zip(report.oldest_backup) {
-                li { "last backup " (age(newest)) " ago; restorable since " (clock(oldest)) }
+            @if let Some(newest) = report.newest_backup { li { "last backup " (age(newest)) " ago" } }
+            @for span in &report.restorable {
+                @match span.until {
+                    Some(until) => li { "restorable from " (clock(span.from)) " to " (clock(until)) },
+                    None => li { "restorable since " (clock(span.from)) },
+                }
             }
             @for line in report.problems.values().chain(&database.notes) { li { (sentence(line)) } }
         }

@@ -1,0 +1,25 @@
+-- The table :'table' as `decide::tables::Table`, or null. It has its schema.
+select coalesce((select json_build_object(
+    'name', oid::regclass::text,
+    'columns', array(
+        select quote_ident(attname) from pg_attribute
+        where attrelid = pg_class.oid and attnum > 0 and not attisdropped and attgenerated = '' order by attnum
+    ),
+    'primary_key', array(
+        select quote_ident(attname) from pg_constraint join pg_attribute on attrelid = conrelid and attnum = any (conkey)
+        where conrelid = pg_class.oid and contype = 'p'
+    ),
+    'is_partitioned', relkind = 'p',
+    'parts', array(select oid::regclass::text union select relid::text from pg_partition_tree(oid)),
+    'is_forced', relforcerowsecurity,
+    -- The bits mean: for each row, before, insert.
+    'row_triggers', array(
+        select quote_ident(tgname) from pg_trigger
+        where tgrelid = pg_class.oid and not tgisinternal and tgenabled = 'O' and tgtype & 7 = 7
+    ),
+    'sequences', array(
+        select json_build_object('name', seqrelid::regclass::text, 'last_value', pg_sequence_last_value(seqrelid))
+        from pg_sequence join pg_depend on classid = 'pg_class'::regclass and objid = seqrelid
+        where refobjid = pg_class.oid and pg_sequence_last_value(seqrelid) is not null
+    )
+) from pg_class where oid = to_regclass(:'table') and relkind in ('r', 'p')), 'null')

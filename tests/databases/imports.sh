@@ -1,0 +1,93 @@
+#!/bin/bash
+# An import changes no answer, or is refused with the reason. The sources are a PostgreSQL 18 that is laid out as Heroku's, a Redis with
+# its own certificate, and Valkey's export. The target is an older PostgreSQL.
+# shellcheck source=tests/databases/lib.sh disable=SC2016,SC2119
+. "$REPOSITORY/tests/databases/lib.sh"
+export OLD=postgres://web:old-password@10.77.0.1/shop ADMIN=postgres://postgres:old-password@10.77.0.1/shop
+ANSWERS="set app.tenant = 1; select (select string_agg(text, ',') from notes), (select count(*) from people where email = 'ADA@example.com'),
+    (select string_agg(name, ',' order by name) from people), timestamptz '2027-01-01 23:30Z'::date"
+EXPECTED='of one|1|ada,Bo,Émil,zed|2027-01-02'
+
+foreign() { runuser -u postgres -- env PGHOST="$TOP/old" PGDATABASE=shop "$(command -v "$1")" "${@:2}"; } # PROGRAM ARGUMENT…
+answers() { as_app "$ANSWERS" 2>/dev/null; }
+cache() { regrow db shell cache --admin -- "$@" 2>/dev/null </dev/null; }
+
+install -d -o postgres old
+foreign initdb --no-sync -D old/data --locale C.UTF-8 >/dev/null
+echo 'host all all all trust' >>old/data/pg_hba.conf
+foreign pg_ctl -D old/data -o "-h 10.77.0.1 -k $TOP/old" -l old/log start
+foreign psql -d postgres -qc "create database shop template template0 locale_provider icu icu_locale 'en-US'"
+foreign psql -q -v ON_ERROR_STOP=1 <<'END'
+create role web login;
+create schema heroku_ext;
+create extension citext schema heroku_ext;
+alter database shop set search_path = public, heroku_ext;
+alter database shop set timezone = 'Europe/Berlin';
+create table people (name text, email heroku_ext.citext);
+insert into people values ('zed', null), ('Émil', null), ('Bo', null), ('ada', 'ada@example.com');
+create table notes (tenant int, text text);
+insert into notes values (1, 'of one'), (2, 'of two');
+alter table notes enable row level security;
+create policy tenants on notes to web using (tenant = current_setting('app.tenant')::int);
+grant usage on schema heroku_ext to web;
+grant all on people, notes to web;
+END
+is "$EXPECTED" psql "$OLD" -qAtXc "$ANSWERS"
+foreign pg_dump --format custom >all.dump
+foreign pg_dump --create --schema public >public.sql
+
+start_mirror
+rent 2
+create_cluster 2
+idle_app '{db: {engine: postgres, version: 17}, cache: valkey}'
+regrow deploy
+
+echo '--- row-level security needs the role that the app had'
+has 'row-level security.*--old-role.*keeps its data' exits 1 regrow db import ../all.dump --yes
+regrow db import ../all.dump --old-role web --yes
+soon is "$EXPECTED" answers
+
+echo '--- a newer server'
+has 'row-level security' exits 1 regrow db import --from-env OLD --old-role web --yes
+regrow db import --from-env ADMIN --old-role web --yes
+soon is "$EXPECTED" answers
+
+echo '--- a dump of one schema'
+regrow db import ../public.sql --old-role web --yes
+soon is "$EXPECTED" answers
+
+echo '--- an upgrade, and an export'
+regrow db upgrade db --to 18 --yes
+soon is "$EXPECTED" answers
+regrow db export db >../own.dump
+regrow db import ../own.dump --yes
+soon is "$EXPECTED" answers
+
+echo "--- a collation of the source's system"
+sed 's/name text,/name text COLLATE pg_catalog."en_US.utf8",/' ../public.sql >../system.sql
+has 'en_US.utf8.*x-icu' exits 1 regrow db import ../system.sql --old-role web --yes
+foreign pg_ctl -D "$TOP/old/data" stop
+
+echo '--- a Redis with its own certificate'
+openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=redis -keyout ../redis.key -out ../redis.pem 2>/dev/null
+tls=(--tls-port 6380 --tls-cert-file ../redis.pem --tls-key-file ../redis.key --tls-auth-clients no)
+start 1 ../redis redis-server --bind 10.77.0.1 127.0.0.1 --save '' --requirepass old-password "${tls[@]}" --rename-command PSYNC '' --rename-command SYNC ''
+soon is OK redis-cli -a old-password --no-auth-warning set greeting hello
+export REDIS=rediss://:old-password@10.77.0.1:6380
+has 'add `--insecure`' exits 1 regrow db import --from-env REDIS --into cache
+regrow db import --from-env REDIS --into cache --insecure
+is hello cache get greeting
+
+echo "--- Valkey's own export"
+cache expire greeting 9000
+regrow db export cache >../cache.rdb
+cache flushall
+has 'not an RDB file' exits 1 regrow db import ../public.sql --into cache
+regrow db import ../cache.rdb --into cache
+is hello cache get greeting
+has '^8[0-9]{3}' cache ttl greeting
+
+echo '--- PostGIS on request'
+sed -i 's/version: 17/version: 18, extensions: [postgis, vector]/' regrow.yaml
+regrow deploy
+soon has '^111319' as_app "select st_x(st_transform(st_point(1, 0, 4326), 3857)), '[1,2]'::vector"
