@@ -12,11 +12,13 @@ start 1 hook python3 -m http.server 8001
 with_restic 2
 regrow cluster create --cluster prod root@10.77.0.2
 cp config/regrow/contexts/prod/recovery.key .
+echo "whsec_$(openssl rand -base64 32)" | regrow secret set hook
 cat >regrow.yaml <<END
 cluster: prod
 backups: {to: $PWD/nas}
-jobs: {tick: {exec: {command: ['false']}, schedule: {every: 5s}}}
-notify: {hook: {webhook: 'http://10.77.0.1:8001/'}}
+jobs: {tick: {exec: {command: ['false']}}}
+schedules: {often: {job: tick, every: 5s}}
+notify: {hook: {webhook: {url: 'http://10.77.0.1:8001/', secret: {secret: hook}}}}
 END
 regrow apply
 mkdir shop

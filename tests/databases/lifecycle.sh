@@ -52,7 +52,8 @@ timeline() { sql 'select left(pg_walfile_name(pg_current_wal_lsn()), 8)' 2>/dev/
 is_promoted_since() { local new && new=$(timeline) && [ "$new" != "$1" ]; }
 before=$(timeline)
 signal_replicas STOP "$host"
-patiently has 'ANY 1 \(\*\)' sql 'show synchronous_standby_names'
+patiently has 'No active replication connections' regrow logs db --since 1m --limit 10000
+soon has 'degraded.*it has lacked a replica' exits '0|1' regrow status
 inside "$host" "pkill -KILL -f '^(/runtime/p|postgres: )'"
 patiently is_promoted_since "$before"
 exits 124 timeout 8 regrow db shell -- -c 'create table lonely ()' </dev/null

@@ -1,6 +1,6 @@
 #!/bin/bash
 # Trouble with single members that neither Patroni nor Sentinel handles by itself.
-# shellcheck source=tests/databases/lib.sh disable=SC2119
+# shellcheck source=tests/databases/lib.sh disable=SC2016,SC2119
 . "$REPOSITORY/tests/databases/lib.sh"
 DATA=/var/lib/regrow-apps/shop/databases
 PATRONI=^/runtime/patroni/bin/python
@@ -12,10 +12,6 @@ crash_valkey() { # HOST COMMAND: it damages the file $log
     inside "$1" "log=\$(ls $DATA/shop-cache/appendonlydir/*.incr.aof); pkill -STOP valkey-server; $2; pkill -KILL valkey-server"
 }
 copiers() { regrow db shell --admin -- -At -c "select sync_state from pg_stat_replication where application_name = 'pg_basebackup' and state = 'streaming'" 2>/dev/null </dev/null; }
-signal_receivers() { # SIGNAL PRIMARY_HOST
-    local other
-    for other in 2 3 4; do [ $other = "$2" ] || inside $other "pkill -$1 -f '^postgres: .*walreceiver'"; done
-}
 # The copy of the files waits, while the stream of the log beside it goes on. Patroni repeats a copy that began before the promotion.
 hold_copies() { # HOST
     # shellcheck disable=SC2016 # the machine expands it
@@ -23,11 +19,21 @@ hold_copies() { # HOST
     inside "$1" "touch /run/hold && setsid -f flock /run/hold sh -c '$loop' </dev/null &>/dev/null"
 }
 release_copies() { inside "$1" 'exec 3</run/hold && rm /run/hold && flock 3 && pkill -CONT pg_basebackup'; } # HOST
-is_voter() { on "$1" curl -fs "http://$(on "$1" ss -Hltn "sport = $PATRONI_PORT" | awk '{print $4}')/quorum"; } # HOST
-remove_voters() { # PRIMARY_HOST
+ask_patroni() { on "$1" curl -fs "http://$(on "$1" ss -Hltn "sport = $PATRONI_PORT" | awk '{print $4}')/$2"; } # HOST PATH
+is_voter() { ask_patroni "$1" quorum; }
+position() { ask_patroni "$1" patroni | jq .xlog.received_location; }
+in_replica() { # HOST SQL: as the superuser, by the server's socket
+    local socket='/proc/$(pgrep -of "^postgres: .*startup")/root/run/postgresql'
+    inside "$1" "psql -qAtX -h $socket -p 15436 -U regrow postgres" <<<"$2"
+}
+# Patroni writes that key a moment after it has let the first replica confirm commits.
+remove_voters() { # PRIMARY_HOST: its Patroni is stopped before that
+    local key primary
     patiently has 'ANY 1 \(.*,.*\)' sql 'show synchronous_standby_names'
-    signal_receivers STOP "$1"
-    patiently has 'ANY 1 \(\*\)' sql 'show synchronous_standby_names'
+    key=$(regrow kv ls /databases/shop-db/ | grep -oP '^\S*/sync\b' | sort -V | tail -n 1)
+    primary=$(members '.[] | select(.role == "primary").id')
+    inside "$1" "pkill -STOP -f '$PATRONI'"
+    regrow kv put "$key" "{\"leader\": \"$primary\", \"quorum\": 0, \"sync_standby\": null}"
 }
 
 start_mirror
@@ -97,6 +103,19 @@ signal_all CONT "$source"
 patiently has 'so pg_rewind from it was killed' regrow logs db --since 10m --limit 10000
 within 8 is_whole
 
+echo '--- a restarted replica has no vote until it has replayed its own log'
+host=$(members 'map(select(.role == "replica"))[0].node[1:]')
+soon in_replica "$host" 'select pg_wal_replay_pause()'
+sql 'create table bulk (text text primary key); insert into bulk select md5(n::text) from generate_series(1, 500000) n'
+soon is t in_replica "$host" "select pg_last_wal_receive_lsn() >= '$(sql 'select pg_current_wal_flush_lsn()' 2>/dev/null)'"
+inside "$host" "pkill -KILL -f '^(/runtime/postgres-.*/postgres|postgres: )'"
+patiently in_replica "$host" 'select pg_wal_replay_pause()'
+soon is 0 position "$host"
+in_replica "$host" 'select pg_wal_replay_resume()'
+soon has '^[1-9]' position "$host"
+sql 'drop table bulk'
+patiently is_whole
+
 echo "--- the superuser's password is changed by hand"
 regrow db shell --admin -- -c "alter role current_user password 'mine'" </dev/null
 soon regrow db shell --admin -- -c 'select 1'
@@ -127,12 +146,7 @@ sql "create table notes as select 'kept' as text"
 has 'is the primary, or is starting' exits 1 regrow db promote --yes
 host=$(primary_host)
 remove_voters "$host"
-sql 'update notes set text = upper(text)' &
-commit=$!
-soon has SyncRep regrow db shell --admin -- -c 'select wait_event from pg_stat_activity' </dev/null
-inside "$host" "pkill -STOP -f '$PATRONI'"
-signal_receivers CONT "$host"
-wait $commit
+sql 'update notes set text = upper(text)'
 unplug "$host"
 patiently has KEPT sql 'update notes set text = text returning text'
 has 'so a failover needs all replicas' exits '0|5' regrow logs db --since 5m --limit 10000
@@ -147,10 +161,10 @@ remove_voters "$host"
 inside "$silent" "pkill -STOP -f '$PATRONI'"
 unplug "$host"
 kill -KILL "$(<"../m$host.pid")"
-signal_receivers CONT "$host"
 patiently has 'not the healthiest node' exits 5 regrow logs db --since 10s
 soon has 'read .regrow db promote --help' regrow db ls
 has 'add --yes' exits 3 regrow db promote </dev/null
 regrow db promote --yes
 inside "$silent" "pkill -CONT -f '$PATRONI' || true"
 soon has KEPT sql 'update notes set text = text returning text'
+soon has '`regrow db promote` at .* may have lost acknowledged commits' all_events

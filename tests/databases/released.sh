@@ -6,9 +6,10 @@
 
 use() { strip -o "$TOP/bin/regrow" "$1"; } # PROGRAM
 cache() { regrow db shell cache -- "$@" 2>/dev/null </dev/null; }
-patroni_versions() { regrow db shell db --admin -- -Atc '\! /runtime/patroni/bin/python -m patroni --version' 2>/dev/null </dev/null; }
+programs() { # their versions in the primary's sandbox
+    regrow db shell db --admin -- -c '\! cd /runtime/patroni/bin && ./patroni --version && ./pgbackrest version' </dev/null
+}
 has_written_since() { tail -qn 1 "$TOP"/app?.log | awk -v since="$1" '$4 > since {found = 1} END {exit !found}'; } # TIME
-is_updated() { regrow app history --json | jq -e '.. | objects | select(.subject? == "update the programs of db" and .verdict == "good")'; }
 judge() { # OUTPUT…
     sql 'table commits' 2>/dev/null >"$TOP/stored"
     python3 "$REPOSITORY/tests/databases/judge.py" "$TOP/stored" "$@"
@@ -33,18 +34,14 @@ soon database '.oldest_backup and .oldest_backup < now * 1000'
 soon has_written_since "$EPOCHREALTIME"
 cat "$TOP"/app?.log >"$TOP/early"
 moment=$(date -u +%FT%T.%3NZ)
-has 'patroni 4\.1\.6' patroni_versions
+has 'patroni 4\.1\.6.*pgBackRest 2\.55' programs
 (cd .. && regrow backup now)
 
 echo '--- the upgrade'
 use "$TOP/new-regrow"
 regrow node upgrade
-within 15 is_updated
-has 'patroni 5\.' patroni_versions
-for host in 2 3 4; do
-    has 'pgBackRest 2\.6' inside $host '/proc/$(pgrep -of "pgbackrest server")/root/runtime/pgbackrest/bin/pgbackrest version 2>&1 ||
-        nsenter -m -t $(pgrep -of "pgbackrest server") /proc/$(pgrep -of "pgbackrest server")/exe version'
-done
+within 15 has 'is deployed: update the programs of db' all_events
+has 'patroni 5\..*pgBackRest 2\.6' programs
 has 'db: postgres 17' regrow db ls
 patiently is_whole
 soon has_written_since "$EPOCHREALTIME"

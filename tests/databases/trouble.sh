@@ -52,6 +52,23 @@ add_order
 is 5 rows lines
 has 'violates foreign key' exits 1 as_app 'insert into lines ("order") values (9999)'
 
+echo '--- no trigger fires again, a partition comes back, and a renamed column is refused'
+as_app 'create table events (id serial, note text, primary key (id)) partition by range (id);
+    create table early partition of events for values from (0) to (10); create table late partition of events default;
+    create table outbox (); create function send() returns trigger language plpgsql as $$begin insert into outbox default values; return null; end$$;
+    create trigger send after insert on events for each row execute function send();
+    insert into events (id) values (1), (11); select setval($$events_id_seq$$, 11)'
+moment=$(now)
+as_app 'delete from late; alter sequence events_id_seq restart with 500; alter table events rename note to memo'
+has 'had the column note, and has memo now' exits 1 regrow db restore --at "$moment" --table events --yes
+as_app 'alter table events rename memo to note'
+regrow db restore --at "$moment" --table events --yes
+is 2 rows outbox
+has '50[01]' as_app 'select nextval($$events_id_seq$$)'
+as_app 'drop table early'
+regrow db restore --at "$moment" --table early --yes
+is 2 rows events
+
 echo '--- all connections are in use'
 url=$(regrow shell web -- printenv DATABASE_URL 2>/dev/null </dev/null)
 start 2 "$TOP/pool" "$PYTHON" -c 'import psycopg2, sys, time
@@ -89,6 +106,8 @@ lacks 'demot' regrow logs db --since 5m --limit 10000
 
 echo '--- indexes are rebuilt for another ICU'
 as_app 'create table words (word text collate "en-x-icu" primary key, plain text unique)'
+as_app "create table twice as select 'a' collate \"en-x-icu\" as word from generate_series(1, 2)"
+exits 1 as_app 'create unique index concurrently on twice (word)'
 files() { admin -c "select pg_relation_filenode('words_pkey'), pg_relation_filenode('words_plain_key')"; }
 before=$(files)
 admin -c "update pg_collation set collversion = '1.1' where collname = 'en-x-icu'"

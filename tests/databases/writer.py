@@ -1,6 +1,6 @@
 """Commits rows for ever, and prints `ID TIMELINE SERVER BEGAN ACKNOWLEDGED` for each one that is acknowledged.
 
-Usage: URL=… writer.py [HOST PORT]. Like most apps, it has no time limit for a statement.
+Usage: URL=… [PAUSE=SECONDS] writer.py [HOST PORT]. Like most apps, it has no time limit for a statement.
 """
 
 import os
@@ -11,7 +11,7 @@ import uuid
 import psycopg2
 
 INSERT = "insert into commits values (%s) returning left(pg_walfile_name(pg_current_wal_lsn()), 8), inet_server_addr()"
-PAUSE = 0.05
+PAUSE = float(os.environ.get("PAUSE", "0.05"))
 
 
 def write(connection):
@@ -32,4 +32,4 @@ while True:
         write(psycopg2.connect(os.environ["URL"], connect_timeout=2, target_session_attrs="read-write", **address))
     except psycopg2.Error:
         # A direct writer spends most of its time in front of a replica.
-        time.sleep(0.5 if address else PAUSE)
+        time.sleep(10 * PAUSE if address else PAUSE)

@@ -36,8 +36,14 @@ impl Shop {
         let sealed = SealedValue { data_key: 0, sealed: String::new() };
         let secrets = [key_secret(&database), login_secret(&database, login)].map(|secret| (secret, sealed.clone()));
         let engine = Engine::Postgres;
-        let registration =
-            Registration { app: name("shop"), engine, login, is_temporary: false, secrets: secrets.into() };
+        let registration = Registration {
+            app: name("shop"),
+            engine,
+            login,
+            is_temporary: false,
+            needs_postgis: false,
+            secrets: secrets.into(),
+        };
         self.record(Request::Register(registration));
     }
 

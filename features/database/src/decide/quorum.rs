@@ -1,4 +1,4 @@
-//! Patroni's key `sync`, which says whose votes a replica needs to take over. Source: Patroni 4's "Replication modes".
+//! Patroni's key `sync`, which says whose votes a replica needs to take over. Source: Patroni 5's "Replication modes".
 
 use regrow_model::InstanceId;
 use serde::{Deserialize, Serialize};

@@ -1,5 +1,6 @@
 //! The settings of an imported database that decide the results of the app's queries.
 
+use postgres_protocol::escape::escape_literal;
 use regrow_model::database::APP_ROLE;
 use std::collections::BTreeMap;
 
@@ -76,6 +77,13 @@ impl KeptSettings {
         }
     }
 
+    /// For a dump with a schema that has the name of the app's old role. `"$user"` means another schema here.
+    pub(crate) fn reach_own_schema(&mut self, role: &str) {
+        let path = self.0.entry(SEARCH_PATH.to_owned()).or_insert_with(|| "'$user', public".to_owned());
+        let schema = escape_literal(role);
+        *path = path.replace("'$user'", &schema).replace("\"$user\"", &schema);
+    }
+
     pub(crate) fn has(&self, name: &str) -> bool {
         self.0.contains_key(name)
     }
@@ -95,6 +103,16 @@ impl KeptSettings {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_schema_of_the_old_role_stays_on_the_path() {
+        for (extensions, path) in [(&[][..], "'web', public"), (&["ext".to_owned()], "'web', public, ext")] {
+            let mut kept = KeptSettings::default();
+            kept.reach_extensions(extensions);
+            kept.reach_own_schema("web");
+            assert_eq!(kept.0[SEARCH_PATH], path);
+        }
+    }
 
     #[test]
     fn the_app_keeps_the_settings_of_its_database_and_of_its_role() {

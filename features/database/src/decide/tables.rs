@@ -19,8 +19,10 @@ pub(crate) struct Table {
     pub(crate) parts: Vec<String>,
     /// Its policies also apply to the app.
     is_forced: bool,
-    /// The triggers that can change a new row.
-    row_triggers: Vec<String>,
+    /// For a partition without further ones: the statement that creates it with the indexes of its parent.
+    pub(crate) creation_as_partition: Option<String>,
+    /// They have fired for each earlier row already.
+    insert_triggers: Vec<String>,
     sequences: Vec<Sequence>,
 }
 
@@ -49,6 +51,14 @@ impl TableRestore {
     pub(crate) fn columns(&self) -> Vec<&str> {
         let exists = |column: &&String| self.present.as_ref().is_none_or(|present| present.columns.contains(column));
         self.earlier.columns.iter().filter(exists).map(String::as_str).collect()
+    }
+
+    /// An earlier column and a new one, if the first can have been renamed. Its values would then be missing for good.
+    pub(crate) fn possible_rename(&self) -> Option<(&String, &String)> {
+        let present = &self.present.as_ref()?.columns;
+        let earlier = &self.earlier.columns;
+        let gone = earlier.iter().find(|column| !present.contains(column));
+        gone.zip(present.iter().find(|column| !earlier.contains(column)))
     }
 
     /// The query for the rows in the table `copy` that `present` lacks.
@@ -92,6 +102,7 @@ pub(crate) fn script(tables: &[TableRestore], definitions: Option<[&str; 2]>) ->
         let columns = table.columns().join(", ");
         let file = rows_file(number);
         let Some(present) = &table.present else {
+            lines.extend(table.earlier.creation_as_partition.clone());
             lines.push(format!("\\copy {name} ({columns}) from '{file}'"));
             results.push(format!("select {} || count(*) from {name}", result(name, "the table is back; rows")));
             continue;
@@ -104,7 +115,7 @@ pub(crate) fn script(tables: &[TableRestore], definitions: Option<[&str; 2]>) ->
             lines.push(format!("alter table {name} no force row level security;"));
             afterwards.push(format!("alter table {name} force row level security;"));
         }
-        for trigger in &present.row_triggers {
+        for trigger in &present.insert_triggers {
             lines.push(format!("alter table {name} disable trigger {trigger};"));
             afterwards.push(format!("alter table {name} enable trigger {trigger};"));
         }
@@ -129,11 +140,11 @@ fn result(table: &str, label: &str) -> String {
     escape_literal(&format!("{RESULT_MARK}{table}: {label}: "))
 }
 
-/// Moves a sequence past the earlier rows, and never back.
+/// Moves a sequence past the earlier rows, and never back. One that was just created or restarted has no last value.
 fn advance(Sequence { name, last_value }: &Sequence) -> String {
     format!(
         "select setval(seqrelid, {last_value}) from pg_sequence where seqrelid = to_regclass({})
-            and coalesce(sign({last_value}::numeric - pg_sequence_last_value(seqrelid)) = sign(seqincrement), true);",
+            and sign({last_value}::numeric - coalesce(pg_sequence_last_value(seqrelid), nextval(seqrelid))) = sign(seqincrement);",
         escape_literal(name)
     )
 }

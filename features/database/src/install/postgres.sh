@@ -1,8 +1,9 @@
 #!/bin/sh
 # Adds the programs that conda-forge lacks to /runtime: Patroni, pgBackRest, and pgvector for the newest PostgreSQL.
-# Usage: postgres.sh FILE…   The files are packages of Debian and of Python.
+# Usage: postgres.sh LAUNCHER FILE…   LAUNCHER is the text of launcher.py. The files are packages of Debian and of Python.
 set -eu
-prefix=/runtime/patroni glibc=/runtime/glibc unpacked=/tmp/unpacked
+prefix=/runtime/patroni glibc=/runtime/glibc unpacked=/tmp/unpacked launcher=$1
+shift
 PATH=$prefix/bin:/tmp/unpackers/bin:$PATH
 mkdir $unpacked
 for file; do
@@ -14,8 +15,7 @@ done
 
 libraries=$(echo $prefix/lib/python3.*/site-packages | cut -d ' ' -f 1)
 mv $unpacked/patroni $unpacked/python-etcd-*/src/etcd "$libraries"
-printf '#!%s\n%s\n' $prefix/bin/python3 'from patroni.__main__ import main
-if __name__ == "__main__": main()' >$prefix/bin/patroni
+printf '#!%s\n%s\n' $prefix/bin/python3 "$launcher" >$prefix/bin/patroni
 chmod 755 $prefix/bin/patroni
 rm -rf "$libraries"/pip "$libraries"/setuptools
 # No instance may write here, so each would compile these libraries at every start.
@@ -45,5 +45,6 @@ for control in /runtime/postgres-*/share/extension/vector.control; do
 done
 rm -rf /runtime/*/include /runtime/*/lib/*.a
 pgbackrest version
+patroni --version
 python3 -c 'import patroni.dcs.etcd3, patroni.ha'
 for server in /runtime/postgres-*/bin/postgres; do "$server" --version; done

@@ -17,8 +17,8 @@ pub(crate) struct Recipe {
     pub(super) title: String,
     /// By the folder that they are installed into.
     sets: BTreeMap<String, ProgramSet>,
-    /// It runs last, and gets the files that are not from conda-forge.
-    script: Option<&'static str>,
+    /// A script and its first argument. It runs last, and also gets the files that are not from conda-forge.
+    script: Option<[&'static str; 2]>,
 }
 
 impl Recipe {
@@ -35,7 +35,7 @@ impl Recipe {
                 sets.insert("/runtime/patroni".to_owned(), set("patroni"));
                 sets.insert("/tmp/unpackers".to_owned(), set("unpackers"));
                 let title = format!("PostgreSQL {listed} with Patroni and pgBackRest");
-                Recipe { title, sets, script: Some(include_str!("postgres.sh")) }
+                Recipe { title, sets, script: Some([include_str!("postgres.sh"), include_str!("launcher.py")]) }
             }
             Engine::Valkey => Recipe { title: format!("Valkey {listed}"), sets, script: None },
         }
@@ -62,9 +62,9 @@ impl Recipe {
             set.install_command(INSTALLER, prefix, APP_FOLDER.as_ref(), channel)
         };
         let mut commands = Vec::from_iter(self.sets.iter().map(install));
-        if let Some(script) = self.script {
+        if let Some([script, argument]) = self.script {
             let files = self.sets.values().flat_map(ProgramSet::other_files).map(PinnedFile::name);
-            commands.push(["sh", "-c", script, "sh"].into_iter().chain(files).map(str::to_owned).collect());
+            commands.push(["sh", "-c", script, "sh", argument].into_iter().chain(files).map(str::to_owned).collect());
         }
         commands
     }

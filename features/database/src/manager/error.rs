@@ -88,6 +88,10 @@ pub(crate) enum ManagerError {
     Dropped,
     #[error("the database had no table `{}` at that moment", .0.escape_debug())]
     NoTable(String),
+    #[error(
+        "{table} had the column {earlier}, and has {present} now, so its rows may not fit: give it a column {earlier} for the restore, or use `regrow db export --at`"
+    )]
+    OtherColumns { table: String, earlier: String, present: String },
     #[error("the database does not start on the restored files: {0}")]
     UnusableCopy(Box<ManagerError>),
     #[error("they have no data")]

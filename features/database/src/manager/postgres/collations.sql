@@ -21,7 +21,8 @@ where opcintype in ('record'::regtype, 'anyarray'::regtype, 'anyrange'::regtype,
 
 select format('reindex index %s', indexrelid::regclass)
 from pg_index join pg_class on pg_class.oid = indexrelid
-where relkind = 'i' and relpersistence <> 't' and relnamespace <> 'pg_catalog'::regnamespace and (
+-- A failed CREATE INDEX CONCURRENTLY leaves an index that nothing reads, and that would fail again.
+where indisvalid and relkind = 'i' and relpersistence <> 't' and relnamespace <> 'pg_catalog'::regnamespace and (
     indcollation::oid[] && array(table stale)
     or indclass::oid[] && array(table containers)
     or array(select found[1]::oid from regexp_matches(concat(indexprs, indpred), ':inputcollid (\d+)', 'g') found) && array(table stale)

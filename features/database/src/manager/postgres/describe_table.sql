@@ -12,10 +12,13 @@ select coalesce((select json_build_object(
     'is_partitioned', relkind = 'p',
     'parts', array(select oid::regclass::text union select relid::text from pg_partition_tree(oid)),
     'is_forced', relforcerowsecurity,
-    -- The bits mean: for each row, before, insert.
-    'row_triggers', array(
+    'creation_as_partition', (
+        select format('create table %s partition of %s %s;', oid::regclass, inhparent::regclass, pg_get_expr(relpartbound, oid))
+        from pg_inherits where inhrelid = pg_class.oid and relispartition and relkind = 'r'
+    ),
+    'insert_triggers', array(
         select quote_ident(tgname) from pg_trigger
-        where tgrelid = pg_class.oid and not tgisinternal and tgenabled = 'O' and tgtype & 7 = 7
+        where tgrelid = pg_class.oid and not tgisinternal and tgenabled = 'O' and tgtype & 4 = 4
     ),
     'sequences', array(
         select json_build_object('name', seqrelid::regclass::text, 'last_value', pg_sequence_last_value(seqrelid))

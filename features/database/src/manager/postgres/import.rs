@@ -190,6 +190,10 @@ async fn keep_settings(
         None => kept.add_of_role(&scan.settings, owner.unwrap_or_default()).add_of_session(of_session),
     };
     kept.reach_extensions(&server.read_catalog::<Vec<String>>(EXTENSION_SCHEMAS).await?);
+    let has_schema = |role: &&str| scan.schemas.iter().any(|schema| schema.trim_matches('"') == *role);
+    if let Some(role) = named.or(owner).filter(has_schema) {
+        kept.reach_own_schema(role);
+    }
     if !kept.has(TIME_ZONE) {
         say("The dump names no time zone, so sessions use UTC. `--from-env` also reads that of the server.");
     }

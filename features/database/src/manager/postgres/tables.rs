@@ -42,8 +42,15 @@ async fn describe_all(earlier: &Server, present: &Server, names: &[String]) -> R
     for name in names {
         let found = describe(earlier, &full_name(earlier, name).await?).await?;
         let earlier = found.ok_or_else(|| ManagerError::NoTable(name.clone()))?;
-        if tables.iter().all(|known| known.earlier.name != earlier.name) {
-            tables.push(TableRestore { present: describe(present, &earlier.name).await?, earlier });
+        let table = TableRestore { present: describe(present, &earlier.name).await?, earlier };
+        if let Some((earlier, present)) = table.possible_rename() {
+            let (earlier, present) = (earlier.clone(), present.clone());
+            return Err(ManagerError::OtherColumns { table: table.earlier.name, earlier, present });
+        }
+        // A table has the rows of its partitions.
+        if tables.iter().all(|known| !known.earlier.parts.contains(&table.earlier.name)) {
+            tables.retain(|known| !table.earlier.parts.contains(&known.earlier.name));
+            tables.push(table);
         }
     }
     Ok(tables)
@@ -82,7 +89,8 @@ async fn save(
         let mut psql = earlier.catalog_psql();
         program::run(psql.args(["--command", forms, "--command", &copy]).stdin(Stdio::null()).stdout(file)).await?;
     }
-    let dropped = tables.iter().filter(|table| table.present.is_none()).flat_map(|table| &table.earlier.parts);
+    let needs_dump = |table: &&TableRestore| table.present.is_none() && table.earlier.creation_as_partition.is_none();
+    let dropped = tables.iter().filter(needs_dump).flat_map(|table| &table.earlier.parts);
     let selection = Vec::from_iter(dropped.map(|name| format!("--table={name}")));
     if selection.is_empty() {
         return Ok(tables::script(tables, None));

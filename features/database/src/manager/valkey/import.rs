@@ -19,8 +19,8 @@ use std::io::Read;
 const RDB_MARKS: [&[u8]; 2] = [b"REDIS", b"VALKE"];
 /// The ends of a URL by which redis-py and redis-rs accept any certificate.
 const INSECURE_MARKS: [&str; 3] = ["?ssl_cert_reqs=none", "?ssl_cert_reqs=CERT_NONE", "#insecure"];
-/// The toolbox's advice for a certificate that it does not trust begins with this.
-const UNTRUSTED: &str = "its certificate";
+/// Each error of the toolbox for a certificate that it does not trust has this word.
+const UNTRUSTED: &str = " certificate";
 
 /// A command of the Redis toolbox. It runs in this process, so that its URLs are in no list of processes.
 #[derive(Parser)]
@@ -66,6 +66,8 @@ async fn from_input(manager: &Manager, settings: &Settings, target: &str) -> Res
         format!("bind {}\nport {port}", manager.address),
         format!("requirepass {}", password.expose()),
         "repl-diskless-sync-delay 0".to_owned(),
+        // The files of Redis 7.4 and later have other numbers. An unknown type in them is still an error.
+        "rdb-version-check relaxed".to_owned(),
     ];
     let _server = Standalone::start(settings, scratch.path(), &lines).await?;
     let source = format!("redis://:{}@{}", password.expose(), authority(&manager.address, port));
