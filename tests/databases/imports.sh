@@ -71,7 +71,8 @@ foreign pg_ctl -D "$TOP/old/data" stop
 echo '--- a Redis with its own certificate'
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=redis -keyout ../redis.key -out ../redis.pem 2>/dev/null
 tls=(--tls-port 6380 --tls-cert-file ../redis.pem --tls-key-file ../redis.key --tls-auth-clients no)
-start 1 ../redis redis-server --bind 10.77.0.1 127.0.0.1 --save '' --requirepass old-password "${tls[@]}" --rename-command PSYNC '' --rename-command SYNC ''
+hosted=(--rename-command PSYNC '' --rename-command SYNC '' --rename-command CONFIG '')
+start 1 ../redis redis-server --bind 10.77.0.1 127.0.0.1 --save '' --requirepass old-password "${tls[@]}" "${hosted[@]}"
 soon is OK redis-cli -a old-password --no-auth-warning set greeting hello
 export REDIS=rediss://:old-password@10.77.0.1:6380
 has 'add `--insecure`' exits 1 regrow db import --from-env REDIS --into cache
@@ -90,4 +91,4 @@ has '^8[0-9]{3}' cache ttl greeting
 echo '--- PostGIS on request'
 sed -i 's/version: 17/version: 18, extensions: [postgis, vector]/' regrow.yaml
 regrow deploy
-soon has '^111319' as_app "select st_x(st_transform(st_point(1, 0, 4326), 3857)), '[1,2]'::vector"
+soon has '111319\.49' as_app "select st_x(st_transform(st_point(1, 0, 4326), 3857)), '[1,2]'::vector"

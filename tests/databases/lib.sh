@@ -40,6 +40,7 @@ sql() { regrow db shell -- -qAtX -v ON_ERROR_STOP=1 -c "$1" </dev/null; }
 database() { regrow db ls --json | jq -er ".[] | select(.name == \"${2:-db}\") | $1"; } # FILTER [NAME]
 members() { regrow status --json | jq -er "[.groups[] | select(.name == \"shop-${2:-db}\").instances[]] | $1"; } # FILTER [NAME]
 primary_host() { members '.[] | select(.role == "primary").node[1:]' "$@"; }
+generation() { regrow kv ls /databases/shop-db/patroni/ | grep -oP 'generation-\w+(?=/leader$)'; }
 is_whole() { is 'primary replica replica' members 'map(select(.healthy).role) | sort | join(" ")' "$@"; }
 
 # shellcheck disable=SC2016 # the instance expands it

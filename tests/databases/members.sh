@@ -30,7 +30,7 @@ in_replica() { # HOST SQL: as the superuser, by the server's socket
 remove_voters() { # PRIMARY_HOST: its Patroni is stopped before that
     local key primary
     patiently has 'ANY 1 \(.*,.*\)' sql 'show synchronous_standby_names'
-    key=$(regrow kv ls /databases/shop-db/ | grep -oP '^\S*/sync\b' | sort -V | tail -n 1)
+    key=/databases/shop-db/patroni/$(generation)/sync
     primary=$(members '.[] | select(.role == "primary").id')
     inside "$1" "pkill -STOP -f '$PATRONI'"
     regrow kv put "$key" "{\"leader\": \"$primary\", \"quorum\": 0, \"sync_standby\": null}"

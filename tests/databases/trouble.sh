@@ -93,7 +93,7 @@ soon is healthy health
 echo '--- both ends of each span of `db ls` can be restored'
 soon has_new_backup
 for moment in $(regrow db ls | grep -oP 'restorable .*' | grep -oP '20[-\dT:.]+Z'); do
-    regrow db export --at "$moment" -- --schema-only >/dev/null 2>"$TOP/error" || has 'had been dropped' cat "$TOP/error"
+    regrow db export --at "$moment" -- --schema-only >/dev/null
 done
 
 echo '--- a single instance stays the primary while the store hangs'
@@ -111,8 +111,7 @@ exits 1 as_app 'create unique index concurrently on twice (word)'
 files() { admin -c "select pg_relation_filenode('words_pkey'), pg_relation_filenode('words_plain_key')"; }
 before=$(files)
 admin -c "update pg_collation set collversion = '1.1' where collname = 'en-x-icu'"
-key=$(regrow kv ls /databases/shop-db/ | grep -oP '^\S*collations\S*' | tail -n 1)
-regrow kv put "$key" '"libicuuc.so.60"'
+regrow kv put "/databases/shop-db/control/collations/$(generation)" '"libicuuc.so.60"'
 is_rebuilt() { [[ $(files) = *"|${before#*|}" && $(files) != "$before" ]]; }
 soon is_rebuilt
 soon lacks 'version mismatch' as_app "select from words order by word"

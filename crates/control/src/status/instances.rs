@@ -171,6 +171,7 @@ mod tests {
     #[test]
     fn instances_with_nodes() {
         let mut status = Status {
+            is_drill: false,
             health_of_spec: None,
             dns: Vec::new(),
             app: None,

@@ -2,7 +2,7 @@
 
 use super::history::GenerationId;
 use super::loss::{ConfirmedLog, OwnLog};
-use super::report::PrimaryReport;
+use super::report::{DropReport, PrimaryReport};
 use regrow_model::{InstanceId, Time};
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -37,11 +37,11 @@ pub(crate) struct PrimaryRound {
     pub(crate) size: u32,
     /// Beyond so many bytes, pgBackRest drops the log that waits for it. `None`: the database has no archive.
     pub(crate) unarchived_bytes_max: Option<u64>,
-    /// It has written no report since its promotion.
-    pub(crate) is_first: bool,
     /// Patroni counts a replica for the quorum, so that replica has all earlier commits.
     pub(crate) has_voters: bool,
     pub(crate) setup_error: Option<String>,
+    /// The start of the round of its last report. `None`: it has written none since its promotion.
+    pub(crate) previous: Option<Time>,
 }
 
 /// The number of replicas that must have a commit.
@@ -59,15 +59,16 @@ impl PrimaryRound {
     pub(crate) fn report(&self, earlier: &PrimaryReport, now: Time) -> PrimaryReport {
         let unarchived_bytes = self.stuck_bytes();
         // The former primary may have failed before it had archived all its segments.
-        let may_have_gap = unarchived_bytes.is_some() || self.is_first;
+        let may_have_gap = unarchived_bytes.is_some() || self.previous.is_none();
         let lag_bytes = self.replica_lags();
         let lacks_replicas = lag_bytes.len() + 1 < self.size as usize;
-        let earlier_shortage = if self.is_first { None } else { earlier.lacks_replicas_since };
+        let earlier_shortage = if self.previous.is_none() { None } else { earlier.lacks_replicas_since };
         let still_valid = if self.has_lost_commits(earlier) { None } else { earlier.confirmed };
         PrimaryReport {
             size_bytes: self.figures.size_bytes,
             lag_bytes,
             is_missing: self.figures.size_bytes.is_none(),
+            last_drop: self.last_drop(earlier, now),
             lacks_connections: self.figures.free_connections <= 0,
             lacks_replicas_since: lacks_replicas.then(|| earlier_shortage.unwrap_or(now)),
             confirmed: self.confirmed().or(still_valid),
@@ -82,6 +83,15 @@ impl PrimaryRound {
     pub(crate) fn has_lost_commits(&self, earlier: &PrimaryReport) -> bool {
         let confirmed = earlier.confirmed.filter(|confirmed| confirmed.generation == self.generation);
         confirmed.is_some_and(|confirmed| self.figures.log.lacks(confirmed))
+    }
+
+    fn last_drop(&self, earlier: &PrimaryReport, now: Time) -> Option<DropReport> {
+        let is_own = |drop: &DropReport| drop.generation == self.generation;
+        if self.figures.size_bytes.is_some() {
+            return earlier.last_drop.filter(|drop| !is_own(drop));
+        }
+        let new = DropReport { generation: self.generation, after: self.previous.unwrap_or(now) };
+        earlier.last_drop.filter(is_own).or(Some(new))
     }
 
     fn confirmed(&self) -> Option<ConfirmedLog> {
@@ -120,9 +130,9 @@ mod tests {
             generation: GenerationId(1),
             size: 3,
             unarchived_bytes_max,
-            is_first: false,
             has_voters: false,
             setup_error: None,
+            previous: Some(Time(0)),
         }
     }
 
@@ -162,7 +172,7 @@ mod tests {
         let earlier = PrimaryReport { lacks_replicas_since: Some(Time(1)), ..PrimaryReport::default() };
         let since = |round: PrimaryRound| round.report(&earlier, Time(2)).lacks_replicas_since;
         assert_eq!(since(with_client("db-1")), Some(Time(1)));
-        assert_eq!(since(PrimaryRound { is_first: true, ..with_client("db-1") }), Some(Time(2)));
+        assert_eq!(since(PrimaryRound { previous: None, ..with_client("db-1") }), Some(Time(2)));
         assert_eq!(since(PrimaryRound { size: 2, ..with_client("db-1") }), None);
     }
 
@@ -177,7 +187,7 @@ mod tests {
 
     #[test]
     fn a_promotion_counts_as_a_gap_in_the_archive() {
-        let promoted = PrimaryRound { is_first: true, ..round(Figures::default()) };
+        let promoted = PrimaryRound { previous: None, ..round(Figures::default()) };
         assert_eq!(promoted.report(&PrimaryReport::default(), Time(2)).archive_gap_at, Some(Time(2)));
     }
 }

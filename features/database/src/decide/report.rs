@@ -36,10 +36,19 @@ pub(crate) struct PrimaryReport {
     pub(crate) size_bytes_max: Option<u64>,
     /// The app's database was dropped.
     pub(crate) is_missing: bool,
+    /// The last drop of the app's database. It stays after a restore, because the archive still has that time.
+    pub(crate) last_drop: Option<DropReport>,
     /// The app cannot open another connection.
     pub(crate) lacks_connections: bool,
     pub(crate) lacks_replicas_since: Option<Time>,
     pub(crate) confirmed: Option<ConfirmedLog>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct DropReport {
+    pub(crate) generation: GenerationId,
+    /// The primary has last seen the database then.
+    pub(crate) after: Time,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -118,6 +127,11 @@ impl Reports {
             self.history.as_ref().filter(|history| self.archive.generation != Some(history.current.id))
         {
             spans.iter_mut().for_each(|span| _ = span.until.get_or_insert(Time(history.current.since.0 - 1)));
+        }
+        if let Some(DropReport { after, .. }) = self.primary.last_drop {
+            let has_drop =
+                |span: &&mut RestorableSpan| span.from <= after && span.until.is_none_or(|until| after < until);
+            spans.iter_mut().filter(has_drop).for_each(|span| span.until = Some(after));
         }
         spans
     }

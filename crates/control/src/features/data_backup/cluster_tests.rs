@@ -72,7 +72,7 @@ fn on_new_machines(world: &mut World, location: &BackupLocation) {
     let nodes = world.view.nodes.clone();
     let slots = world.view.assignments.keys().flat_map(|id| [Key::Assignment(id.clone()), Key::Instance(id.clone())]);
     let keys = Vec::from_iter(slots.chain(nodes.keys().cloned().map(Key::Node)));
-    let changes = recovery::changes(world.view.clone(), keys, &ClusterSummary::of(&world.view), location);
+    let changes = recovery::changes(world.view.clone(), keys, &ClusterSummary::of(&world.view), location, 1);
     world.commit(Recorded { changes, events: Vec::new() });
     assert!(world.view.nodes.is_empty() && world.view.assignments.is_empty());
     for (node, record) in nodes {

@@ -16,7 +16,7 @@ use crate::manager::context::Manager;
 use crate::manager::error::ManagerError;
 use crate::manager::problem_log::ProblemLog;
 use regrow_client::exit::say;
-use regrow_model::InstanceId;
+use regrow_model::{InstanceId, Time};
 use regrow_node::clock::now;
 use serde::Deserialize;
 use serde_json::json;
@@ -33,8 +33,8 @@ const START_PERIOD: Duration = Duration::from_secs(1);
 #[derive(Default)]
 struct Duties {
     last_setup: Option<Setup>,
-    /// It has written a report since it became the primary.
-    has_reported: bool,
+    /// The start of the last round in which it has written a report. `None`: it has not since it became the primary.
+    reported: Option<Time>,
     standstill: Option<Standstill>,
     /// The app cannot log in here before this member has become the primary, and has adopted the indexes.
     has_other_collations: bool,
@@ -128,6 +128,7 @@ impl Duties {
     ) -> Result<(), ManagerError> {
         let store = &manager.store;
         let id = period.id;
+        let began = now();
         let setup_error = self.set_up(manager, settings, period, server).await.err().map(|error| error.to_string());
         let unarchived_bytes_max = manager.node_size(settings)?.unarchived_max() << 20;
         let quorum: Option<FailoverQuorum> = store.get(store.keys.of_patroni(id, "sync")).await?;
@@ -136,7 +137,7 @@ impl Duties {
             generation: id,
             size: settings.size,
             unarchived_bytes_max: (settings.archive != Archive::None).then_some(unarchived_bytes_max),
-            is_first: !self.has_reported,
+            previous: self.reported,
             has_voters: quorum.is_some_and(|quorum| quorum.has_voters()),
             setup_error,
         };
@@ -151,7 +152,7 @@ impl Duties {
         }
         let report = round.report(&earlier, now());
         store.put(store.keys.primary_report(), &report).await?;
-        self.has_reported = true;
+        self.reported = Some(began);
         room::hand_over_if_full(manager, settings, report.lag_bytes.keys()).await
     }
 
@@ -189,7 +190,7 @@ impl Duties {
         position: Option<String>,
     ) -> Result<(), ManagerError> {
         self.last_setup = None;
-        self.has_reported = false;
+        self.reported = None;
         let now = uptime();
         let earlier = self.standstill.take();
         let standstill = self.standstill.insert(Standstill::at(position, earlier, now));
