@@ -135,7 +135,7 @@ for other in 2 3 4; do [ $other = "$host" ] || hold_copies $other; done
 for other in 2 3 4; do [ $other = "$host" ] || patiently inside $other 'pgrep --runstates T pg_basebackup'; done
 soon has async copiers
 # They would notice within a minute that the primary has lost power.
-for other in 2 3 4; do [ $other = "$host" ] || soon inside $other "ss -Htnop | grep 'pg_basebackup.*keepalive,[0-9]*sec'"; done
+for other in 2 3 4; do [ $other = "$host" ] || soon inside $other "ss -Htnop | grep -E 'pg_basebackup.*keepalive,[0-9.]*(sec|ms)'"; done
 exits 124 timeout 8 regrow db shell -- -c 'create table lonely ()' </dev/null
 for other in 2 3 4; do [ $other = "$host" ] || release_copies $other; done
 wait $restore

@@ -22,7 +22,8 @@ def write(connection):
         began = time.time()
         cursor.execute(INSERT, [row])
         timeline, server = cursor.fetchone()
-        print(row, int(timeline, 16), server, began, time.time(), flush=True)
+        # One write, because the judge reads meanwhile.
+        os.write(sys.stdout.fileno(), f"{row} {int(timeline, 16)} {server} {began} {time.time()}\n".encode())
         time.sleep(PAUSE)
 
 

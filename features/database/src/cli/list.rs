@@ -56,7 +56,11 @@ fn described(database: &DatabaseStatus, now: Time) -> String {
     details.extend(database.backup_summary(now));
     details.extend(database.report.problems.values().map(|problem| format!("problem: {}", plain(problem))));
     details.extend(database.notes.iter().cloned());
-    let has_lost_primary = database.primary.as_ref().is_some_and(|primary| !database.reachable.contains(primary));
+    let has_lost_primary = match &database.primary {
+        Some(primary) => !database.reachable.contains(primary),
+        // Only a primary reports the size.
+        None => database.report.size_bytes.is_some(),
+    };
     if has_lost_primary && database.engine == Engine::Postgres && !database.reachable.is_empty() {
         details.push("if no replica takes over within a minute, read `regrow db promote --help`".to_owned());
     }
