@@ -75,7 +75,7 @@ mod tests {
 
     #[test]
     fn all_databases_of_a_node_share_what_one_would_take() {
-        for (full, small) in [(1, 0), (2, 0), (10, 0), (1, 40), (0, 40), (5, 20)] {
+        for (full, small) in [(1, 0), (2, 0), (10, 0), (1, 40), (0, 40), (2, 10)] {
             let size = |is_small| NodeSize::new(16 << 30, 20 << 30, is_small, Neighbours { full, small });
             let sum =
                 |part: fn(NodeSize) -> u64| u64::from(full) * part(size(false)) + u64::from(small) * part(size(true));
