@@ -24,7 +24,7 @@ rent 2 3 4
 create_cluster 2 3 4
 idle_app '{db: postgres, cache: valkey}'
 sed -i 's/web: {/web: {placement: {per_node: 1}, /' regrow.yaml
-regrow deploy --wait 20m
+regrow deploy
 sql 'create table commits (id uuid primary key)'
 sql 'create table words (word text collate "en-x-icu" primary key); insert into words select md5(n::text) from generate_series(1, 999) n'
 cache set greeting hello
