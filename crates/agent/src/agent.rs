@@ -204,13 +204,14 @@ impl Agent {
         self.call_loop(message, answer).await
     }
 
-    async fn call_loop<T>(&self, message: Message, answer: oneshot::Receiver<T>) -> Result<T, AgentError> {
+    async fn call_loop<T>(&self, message: Message, mut answer: oneshot::Receiver<T>) -> Result<T, AgentError> {
         self.inbox.send(message).await.map_err(|_| ending())?;
         tokio::select! {
             biased;
-            answer = answer => answer.map_err(|_| ending()),
+            answer = &mut answer => answer.map_err(|_| ending()),
             // A message that is sent while the loop ends stays in the channel, and is never dropped.
-            () = self.inbox.closed() => Err(ending()),
+            // The loop can also have answered and ended since the line above.
+            () = self.inbox.closed() => answer.try_recv().map_err(|_| ending()),
         }
     }
 }

@@ -184,7 +184,8 @@ async fn a_worker_gets_no_further_than_a_stranger() {
     assert!(paths.len() > 150, "{}", paths.len());
     // `tests/backups/access.sh` shows that a worker gets only its own repositories.
     let repositories = ["/api/backup-repositories/{name}/", "/api/backup-repositories/{name}/{*file}"];
-    assert_eq!(Vec::from_iter(opened), [repositories, ["/api/uplink", "/api/uplink/files/{name}"]].concat());
+    let others = ["/api/program-files/{sha256}", "/api/uplink", "/api/uplink/files/{name}"];
+    assert_eq!(Vec::from_iter(opened), [&repositories[..], &others].concat());
     assert_eq!(status("PUT", "/api/uplink", None, Some("operator")).await, 403);
 }
 
