@@ -1,8 +1,9 @@
 #!/bin/bash
 # FAILURES times, three failures come within seconds: a replica's stream stalls, the other replica restarts, and the primary loses power.
 # No acknowledged commit is lost, and nobody intervenes. The first order is the one in which Patroni 4.1.6 loses commits.
+# shellcheck disable=SC2119
 export PAUSE=0.2
-# shellcheck source=tests/databases/writers.sh disable=SC2119
+# shellcheck source=tests/databases/writers.sh
 . "$REPOSITORY/tests/databases/writers.sh"
 ORDERS=('stall restart power' 'stall power restart' 'restart stall power' 'restart power stall' 'power stall restart' 'power restart stall')
 # The primary would drop a stalled replica by itself after that.

@@ -1,7 +1,7 @@
 #!/bin/bash
 # A PostgreSQL on three machines. Each machine has two writers: one uses the app's URL, and one talks to the PostgreSQL beside it, also
 # while the machine is cut off. SEED repeats a run.
-# shellcheck source=tests/databases/faults.sh disable=SC2119
+# shellcheck source=tests/databases/faults.sh disable=SC2119,SC2120
 . "$REPOSITORY/tests/databases/faults.sh"
 HOSTS=(2 3 4)
 
