@@ -54,7 +54,7 @@ soon database '.oldest_backup and .oldest_backup < now * 1000'
 before=$(date -u +%FT%T.%3NZ)
 as_app 'drop table customers'
 has 'nothing was changed: add --yes' exits 3 regrow db restore --at "$before"
-has 'no backup from before that time' exits 1 regrow db restore --at 2d --yes
+has 'cannot restore that moment' exits 1 regrow db restore --at 2d --yes
 regrow db restore --at "$before" --yes
 serves 'Ada Bo' 16
 

@@ -81,11 +81,13 @@ is hello cache get greeting
 
 echo "--- Valkey's own export"
 cache expire greeting 9000
+cache -n 3 set job waiting
 regrow db export cache >../cache.rdb
 cache flushall
 has 'not an RDB file' exits 1 regrow db import ../public.sql --into cache
 regrow db import ../cache.rdb --into cache
 is hello cache get greeting
+is waiting cache -n 3 get job
 has '^8[0-9]{3}' cache ttl greeting
 
 echo '--- PostGIS on request'

@@ -63,6 +63,8 @@ pub(crate) enum OrderError {
     NoOwnDump(DatabaseEngine),
     #[error("SQLite cannot copy {0}, which changed while its bytes were read; repair it, or set `backup: stop`")]
     ChangingSqlite(String),
+    #[error("the archive has added or deleted a backup while its files were read")]
+    ChangingArchive,
     #[error("its database has no instance on that node")]
     NoManager,
     #[error("{0}")]

@@ -50,6 +50,18 @@ pub(super) fn has_changed(top: &Path, since: FileTime, copied: &[String]) -> io:
     Ok(has_changed)
 }
 
+/// Whether the archive of a PostgreSQL in this folder has added or deleted a backup at this time or later.
+///
+/// restic reads the log first and the list of backups last, so its copy would list a backup without all of its files.
+pub(super) fn has_changed_archive(top: &Path, since: FileTime) -> bool {
+    let has_changed = |generation: fs::DirEntry| {
+        let list = generation.path().join("backup.info").symlink_metadata();
+        list.is_ok_and(|list| (list.ctime(), list.ctime_nsec()) >= since)
+    };
+    // Other data can have anything under that name.
+    fs::read_dir(top.join("repository/backup")).is_ok_and(|generations| generations.flatten().any(has_changed))
+}
+
 /// Whether a regular file was written at this time or later.
 pub(super) fn has_written_file(top: &Path, since: FileTime) -> io::Result<bool> {
     let mut found = false;
@@ -110,4 +122,23 @@ fn has_header(path: &str) -> bool {
     };
     let mut header = [0; SQLITE_HEADER.len()];
     File::from(file).read_exact(&mut header).is_ok() && header == *SQLITE_HEADER
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_new_list_of_backups_changes_an_archive() -> io::Result<()> {
+        let archive = tempfile::tempdir()?;
+        assert!(!has_changed_archive(archive.path(), (0, 0)));
+        let generation = archive.path().join("repository/backup/generation-1");
+        fs::create_dir_all(&generation)?;
+        fs::write(generation.join("backup.info"), "")?;
+        let list = generation.join("backup.info").metadata()?;
+        fs::create_dir(generation.join("unfinished"))?;
+        assert!(has_changed_archive(archive.path(), (list.ctime(), list.ctime_nsec())));
+        assert!(!has_changed_archive(archive.path(), (list.ctime(), list.ctime_nsec() + 1)));
+        Ok(())
+    }
 }

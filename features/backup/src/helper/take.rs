@@ -155,6 +155,9 @@ impl<'a> Snapshot<'a> {
                 return Ok(Some(running_database(location, database)));
             }
         }
+        if self.contents.values().any(|content| scan::has_changed_archive(&top.join(&content.path), began)) {
+            return Ok(Some(OrderError::ChangingArchive));
+        }
         for database in &self.uncopied {
             for file in with_journals(&database.to_string_lossy()) {
                 if if_exists(scan::has_changed(file.as_ref(), began, &[]))? == Some(true) {

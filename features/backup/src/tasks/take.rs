@@ -83,10 +83,16 @@ async fn method(agent: &Agent, due: &DueStep) -> Result<BackupMethod, OrderError
 }
 
 async fn live(agent: &Agent, due: &DueStep, parent: Option<String>) -> Result<NewBackup, OrderError> {
-    let at = now();
-    let mode = CopyMode::Live(method(agent, due).await?.preparation);
-    let taken = snapshot::take(agent, &due.slot, &due.repository, parent, mode).await?;
-    Ok(NewBackup { taken, at, not_stopped: None })
+    const TRIES_MAX: u32 = 3;
+    let mut tries = 1;
+    loop {
+        let at = now();
+        let mode = CopyMode::Live(method(agent, due).await?.preparation);
+        match snapshot::take(agent, &due.slot, &due.repository, parent.clone(), mode).await {
+            Err(OrderError::ChangingArchive) if tries < TRIES_MAX => tries += 1,
+            taken => return Ok(NewBackup { taken: taken?, at, not_stopped: None }),
+        }
+    }
 }
 
 /// If this future is dropped or fails, the leader's loop lets the instances start again.

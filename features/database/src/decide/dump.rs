@@ -76,6 +76,7 @@ pub(crate) struct DumpScan {
     has_statement: bool,
     changes_database: bool,
     is_in_rows: bool,
+    is_in_comment: bool,
 }
 
 /// What an import does with one line of SQL.
@@ -145,6 +146,11 @@ impl DumpScan {
         let line = line.trim_end();
         if self.is_in_rows {
             self.is_in_rows = line != "\\.";
+            return LineUse::Run;
+        }
+        // A word in a comment must not count as the first object.
+        if self.is_in_comment || !self.has_objects && line.starts_with("/*") && !line.contains("*/") {
+            self.is_in_comment = !line.contains("*/");
             return LineUse::Run;
         }
         if self.is_for_other_server(line) {
@@ -365,6 +371,8 @@ mod tests {
             scan("\\connect shop\nCREATE TABLE a ();\n\\connect blog\n").check(),
             Err(DumpError::OtherDatabases)
         );
+        let by_hand = "/***\n   Create database\n***/\nCREATE DATABASE shop;\n\\c shop;\nCREATE TABLE a ();\n";
+        assert_eq!(scan(by_hand).check(), Ok(()));
     }
 
     #[test]

@@ -78,7 +78,7 @@ pub(crate) enum ManagerError {
     NoWayBack,
     #[error("this database has no archive that runs")]
     NoArchive,
-    #[error("the archive has no backup from before that time: `regrow db ls` shows the moments that it can restore")]
+    #[error("the archive cannot restore that moment: `regrow db ls` shows the moments that it can restore")]
     NoBackup,
     #[error(
         "the archive's write-ahead log ends before that time: `regrow db ls` shows the moments that it can restore"

@@ -22,6 +22,9 @@ const INSECURE_MARKS: [&str; 3] = ["?ssl_cert_reqs=none", "?ssl_cert_reqs=CERT_N
 /// Each error of the toolbox for a certificate that it does not trust has this word.
 const UNTRUSTED: &str = " certificate";
 
+/// Valkey's default. Each key stays in the database of its number.
+const DATABASES: u32 = 16;
+
 /// A command of the Redis toolbox. It runs in this process, so that its URLs are in no list of processes.
 #[derive(Parser)]
 #[command(no_binary_name = true)]
@@ -81,6 +84,8 @@ async fn migrate(source: &str, target: &str, way: &str, flags: &[&str]) -> Resul
     let mut words =
         vec!["migrate", "--once", "--yes", "--by", way, "--from", source, "--to", target, "--state", &state];
     words.extend(flags);
+    let mappings = Vec::from_iter((0..DATABASES).map(|number| format!("--db={number}={number}")));
+    words.extend(mappings.iter().map(String::as_str));
     let toolbox = Toolbox::try_parse_from(words).map_err(|_| ManagerError::SourceUrl)?;
     match regrow_redis::cli::run(toolbox.command, &mut Io::standard()).await {
         Ok(exit) if exit.code() == 0 => Ok(()),
