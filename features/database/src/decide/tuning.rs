@@ -34,7 +34,7 @@ impl NodeSize {
     /// Parameters of PostgreSQL, each in MiB.
     pub(crate) fn postgres_parameters(self) -> [(&'static str, u64); 6] {
         [
-            ("shared_buffers", (self.memory / 8).clamp(16, 16_384)),
+            ("shared_buffers", (self.memory / 8).clamp(8, 16_384)),
             ("effective_cache_size", (self.memory / 2).max(128)),
             ("work_mem", (self.memory / 512).clamp(4, 64)),
             ("maintenance_work_mem", (self.memory / 32).clamp(32, 1_024)),
@@ -75,7 +75,7 @@ mod tests {
 
     #[test]
     fn all_databases_of_a_node_share_what_one_would_take() {
-        for (full, small) in [(1, 0), (2, 0), (10, 0), (1, 40), (0, 40), (2, 10)] {
+        for (full, small) in [(1, 0), (2, 0), (10, 0), (1, 40), (0, 40), (2, 10), (5, 20)] {
             let size = |is_small| NodeSize::new(16 << 30, 20 << 30, is_small, Neighbours { full, small });
             let sum =
                 |part: fn(NodeSize) -> u64| u64::from(full) * part(size(false)) + u64::from(small) * part(size(true));
