@@ -124,9 +124,10 @@ impl<'a> Snapshot<'a> {
                 has_backdated_files |= scan::has_backdated_files(&files, *since).map_err(cannot("read", location))?;
             }
         }
-        let flaw = self.torn_database(&top, began).map_err(cannot("read", "its databases"))?;
         // A first pass is never restored as it is.
         let is_final = !matches!(self.mode, CopyMode::Plain { first_pass: None });
+        let torn = if is_final { self.torn_database(&top, began) } else { Ok(None) };
+        let flaw = torn.map_err(cannot("read", "its databases"))?;
         let corrected = if changed_meanwhile && is_final { sizes::correct(restic, id)? } else { None };
         Ok(Outcome::Taken(TakenSnapshot {
             replaces: corrected.is_some().then(|| id.to_owned()),
