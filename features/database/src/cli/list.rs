@@ -61,7 +61,8 @@ fn described(database: &DatabaseStatus, now: Time) -> String {
         // Only a primary reports the size.
         None => database.report.size_bytes.is_some(),
     };
-    if has_lost_primary && database.engine == Engine::Postgres && !database.reachable.is_empty() {
+    let has_replica = database.size > 1 && !database.reachable.is_empty();
+    if has_lost_primary && database.engine == Engine::Postgres && has_replica {
         details.push("if no replica takes over within a minute, read `regrow db promote --help`".to_owned());
     }
     format!("{}: {}\n  {}\n", database.name, database.summary(), details.join("\n  "))

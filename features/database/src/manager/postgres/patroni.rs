@@ -96,7 +96,7 @@ pub(super) async fn configure(
             "parameters": parameters(manager, settings, period)?,
         },
     });
-    // Commits wait also if Patroni has no value of its own for this parameter, as Patroni 4 after a promotion without replicas.
+    // Commits wait also before Patroni has set its own value of this parameter.
     let is_strict = is_strict(manager, settings, period.id).await?;
     let guard = if is_strict { format!("synchronous_standby_names = 'ANY 1 ({NO_REPLICA})'\n") } else { String::new() };
     let has_base_changed = update_private(BASE_CONFIG.as_ref(), &format!("{BASE_PARAMETERS}{guard}"))?;
