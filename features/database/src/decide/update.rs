@@ -69,3 +69,126 @@ fn is_whole(view: &View, database: &AppDatabase) -> bool {
     let has_primary = PrimaryState::of(view, &database.name).is_some_and(|primary| primary.is_confirmed());
     has_primary && healthy == database.size as usize
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use regrow_control::world::{World, id, name};
+    use regrow_model::app::{CommitId, CommitInfo, Current, DeployState, Release, SettingsChange, Verdict};
+    use regrow_model::key::Record;
+    use regrow_model::{desired, observed};
+    use serde_json::json;
+
+    const SECOND: Duration = Duration::from_secs(1);
+
+    fn recipe(text: &str) -> Digest {
+        Digest::of([text.as_bytes()])
+    }
+
+    /// The app of the first PostgreSQL that is due to get this recipe.
+    fn due(world: &World, wanted: &str) -> Option<String> {
+        next(&world.view, world.now, |_, _| recipe(wanted)).map(|due| due.app.to_string())
+    }
+
+    fn set_release(world: &mut World, node: &str, version: &str) {
+        let known = observed::Node::clone(&world.view.nodes[&name(node)]);
+        let node_record = observed::Node { version: version.into(), features: Feature::known(), ..known };
+        world.put(Record::Node(name(node), node_record));
+    }
+
+    /// The apps `blog` and `shop`, each with a healthy PostgreSQL of the recipe `old` on two nodes.
+    fn cluster() -> World {
+        let mut world = World::new();
+        world.nodes(2);
+        set_release(&mut world, "n1", "1.0.0");
+        set_release(&mut world, "n2", "1.0.0");
+        add_app(&mut world, "blog");
+        add_app(&mut world, "shop");
+        world.pass(SECOND);
+        world
+    }
+
+    fn add_app(world: &mut World, app: &str) {
+        let group = format!("{app}-db");
+        let primary = json!({"http": "/primary", "fall": 1});
+        world.service(&group, json!({"checks": [{"tcp": true, "fall": 1}], "primary": primary}));
+        world.group(&group, json!({"size": 2}));
+        world.primaries.insert(id(&format!("{group}-0")));
+        let record = json!({"app": app, "engine": "postgres", "port": 15432, "login": 1});
+        world.put(Record::Database(name(&group), serde_json::from_value(record).expect("a record")));
+
+        let database = json!({
+            "name": group, "declared": {"engine": "postgres"}, "origin": "spec", "size": 2, "login": 1,
+            "versions": [17], "recipe": recipe("old"),
+        });
+        let mut release = Release::default();
+        release.settings.databases.insert(name("db"), serde_json::from_value(database).expect("a database"));
+        let cause = world.cause();
+        let current = Current { commit: CommitId::of_upload(release.id(), &cause), release: release.id() };
+        let state = DeployState { current: Some(current), ..DeployState::default() };
+        world.put(Record::Release(name(app), release.id(), Box::new(release)));
+        world.put(Record::Deploy(name(app), Box::new(state)));
+        world.put(Record::DesiredDeploy(name(app), Box::new(desired::Deploy::of_folder("/srv", cause))));
+    }
+
+    fn record_update(world: &mut World, app: &str, verdict: Verdict) {
+        let databases = [(name("db"), DatabaseChange::Install(None))].into();
+        let change = SettingsChange { databases, ..SettingsChange::default() };
+        let cause = world.cause();
+        let info = CommitInfo {
+            id: CommitId::of_amendment(&change, &cause),
+            author: "regrow".to_owned(),
+            subject: "update".to_owned(),
+            upload: None,
+            change: Some(Box::new(change)),
+        };
+        let mut commit = serde_json::to_value(info).expect("JSON");
+        commit["verdict"] = json!(verdict);
+        commit["reason"] = json!("");
+        commit["at"] = json!(world.now);
+        commit["cause"] = json!(cause);
+        let mut state = DeployState::clone(&world.view.deploy_states[&name(app)]);
+        state.commits = vec![serde_json::from_value(commit).expect("a commit")];
+        world.put(Record::Deploy(name(app), Box::new(state)));
+    }
+
+    #[test]
+    fn outdated_databases_are_updated_one_at_a_time() {
+        let mut world = cluster();
+        assert_eq!(due(&world, "old"), None);
+        assert_eq!(due(&world, "new").as_deref(), Some("blog"));
+        record_update(&mut world, "blog", Verdict::Deploying);
+        assert_eq!(due(&world, "new"), None);
+    }
+
+    #[test]
+    fn a_failed_update_waits_and_lets_the_others_pass() {
+        let mut world = cluster();
+        record_update(&mut world, "blog", Verdict::RolledBack);
+        assert_eq!(due(&world, "new").as_deref(), Some("shop"));
+        world.now = world.now.after(RETRY_PAUSE);
+        assert_eq!(due(&world, "new").as_deref(), Some("blog"));
+    }
+
+    #[test]
+    fn a_database_without_a_replica_or_a_primary_is_left_alone() {
+        let mut world = cluster();
+        world.sick.insert(id("blog-db-1"));
+        world.pass(SECOND);
+        assert_eq!(due(&world, "new").as_deref(), Some("shop"));
+        world.primaries.remove(&id("shop-db-0"));
+        world.pass(SECOND);
+        assert_eq!(due(&world, "new"), None);
+    }
+
+    #[test]
+    fn nothing_is_updated_during_an_upgrade_or_a_pause() {
+        let mut world = cluster();
+        set_release(&mut world, "n1", "1.1.0");
+        assert_eq!(due(&world, "new"), None);
+        set_release(&mut world, "n2", "1.1.0");
+        assert_eq!(due(&world, "new").as_deref(), Some("blog"));
+        world.pause(None);
+        assert_eq!(due(&world, "new"), None);
+    }
+}
