@@ -1,6 +1,7 @@
 //! Backups and restores of data, with the real restic. Each script says at its top what it shows.
 
 use crate::network::PRIVATE;
+use crate::routes::BIND;
 use crate::support::needs::{DOCKER, SCRIPT, SSHD};
 use crate::support::script::run;
 use regrow_testing::Need::{self, All, Installed, Program};
@@ -46,7 +47,7 @@ mod long {
 
     #[test]
     fn only_the_restored_cluster_writes_to_the_target() {
-        needs!(SHOP, SSHD, PRIVATE, "etcd", "strip");
+        needs!(SHOP, SSHD, PRIVATE, BIND, "etcd", "strip", "python3");
         run("backups/superseded.sh", 5, &["restic"], &[]);
     }
 

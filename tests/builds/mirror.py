@@ -1,12 +1,14 @@
 """Serves the packages that scripts/install.sh has fetched: a channel at /conda, an index at /pypi, and else npm's registry.
 
 Usage: mirror.py PORT CHANNEL WHEELS [NPM_CACHE]
+The download of a file NAME waits while the working folder has a file NAME.held.
 """
 
 import base64
 import json
 import re
 import sys
+import time
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from urllib.parse import unquote, urlsplit
@@ -30,6 +32,8 @@ class Mirror(SimpleHTTPRequestHandler):
         return str(files.get(unquote(path), "/nonexistent"))
 
     def do_GET(self):
+        while Path(f"{Path(self.path).name}.held").exists():
+            time.sleep(0.1)
         project = re.fullmatch("/pypi/(.*)/", self.path)
         if not project:
             return super().do_GET()

@@ -79,7 +79,7 @@ echo '--- switchovers'
 for name in db cache; do
     host=$(primary_host $name)
     regrow db switchover $name
-    [ "$(primary_host $name)" != "$host" ]
+    has "^[^$host]$" primary_host $name
 done
 has_data
 

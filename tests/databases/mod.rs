@@ -85,6 +85,12 @@ mod long {
     }
 
     #[test]
+    fn programs_are_fetched_and_installed_once() {
+        needs!(MACHINES);
+        run_with_mirror("programs.sh", 4, &[], &[]);
+    }
+
+    #[test]
     fn a_broken_archive_is_reported_and_repaired() {
         needs!(MACHINES, "losetup", "mkfs.ext4");
         run_with_mirror("archive.sh", 2, &[], &[]);

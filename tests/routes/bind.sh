@@ -1,7 +1,5 @@
 #!/bin/bash
 # BIND with the zone example.com, which takes signed updates, as the resolver of all hosts.
-# shellcheck source=tests/routes/lib.sh
-. "$REPOSITORY/tests/routes/lib.sh"
 
 name_server() { # HOST [LINE…]: with these records
     NAME_SERVER=$1

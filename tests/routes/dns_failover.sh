@@ -1,6 +1,8 @@
 #!/bin/bash
 # DNS follows three nodes through a drain, the loss of a follower and of the leader, an outage of the name server and a removal.
 # Host 4 has BIND and the visitors.
+# shellcheck source=tests/routes/lib.sh
+. "$REPOSITORY/tests/routes/lib.sh"
 # shellcheck source=tests/routes/bind.sh
 . "$REPOSITORY/tests/routes/bind.sh"
 

@@ -1,5 +1,7 @@
 #!/bin/bash
 # With `proxy.dns` and `apps_domain`, new names get records and certificates without a step by hand. Host 2 has BIND and the authority.
+# shellcheck source=tests/routes/lib.sh
+. "$REPOSITORY/tests/routes/lib.sh"
 # shellcheck source=tests/routes/bind.sh
 . "$REPOSITORY/tests/routes/bind.sh"
 

@@ -10,7 +10,7 @@ use regrow_testing::{installed, needs, size};
 
 const PROXY: Need = All(&[SCRIPT, Program("haproxy"), Program("openssl")]);
 const ACME: Need = All(&[PROXY, Program("pebble"), Program("pebble-challtestsrv")]);
-const BIND: Need = All(&[Program("named"), Program("tsig-keygen"), Program("dig")]);
+pub(crate) const BIND: Need = All(&[Program("named"), Program("tsig-keygen"), Program("dig")]);
 
 /// Each script is a test with the system's HAProxy, and one with each later version.
 macro_rules! scenarios {
