@@ -136,8 +136,8 @@ mod long {
 
     #[test]
     fn an_import_changes_no_answer() {
-        needs!(MACHINES, Installed("postgres-18"), "openssl", "redis-server");
-        run_with_mirror("imports.sh", 2, &["postgres-18"], &[]);
+        needs!(MACHINES, Installed("postgres-18"), Installed("redis-8"), "openssl", "redis-server");
+        run_with_mirror("imports.sh", 2, &["postgres-18"], &[("REDIS_8", installed("redis-8").as_ref())]);
     }
 
     #[test]

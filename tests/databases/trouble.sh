@@ -37,12 +37,21 @@ echo '--- deleted rows come back, later rows stay, and no id is used twice'
 moment=$(now)
 as_app 'delete from orders where id < 3'
 add_order
-has 'violates foreign key.*keeps its data' exits 1 regrow db restore --at "$moment" --table lines --yes
+has 'violates foreign key.*name each table.*keeps its data' exits 1 regrow db restore --at "$moment" --table lines --yes
 has 'had no table `ordres`' exits 1 regrow db restore --at "$moment" --table ordres --yes
 regrow db restore --at "$moment" --table lines --table orders --yes
 add_order
 is 5 rows orders
 is 4 rows lines
+
+echo '--- a row whose key was used again is not passed over in silence'
+as_app "create table votes (id serial primary key, choice json); insert into votes (choice) values ('1'), ('2'), ('3')"
+moment=$(now)
+as_app "truncate votes restart identity; insert into votes (choice) values ('1'), ('9')"
+output=$(regrow db restore --at "$moment" --table votes --yes 2>&1)
+has 'rows that are back: 1' echo "$output"
+has 'their key has other values now: 1' echo "$output"
+is 1,9,3 sh -c 'regrow db shell -- -Atc "select choice from votes order by id" 2>/dev/null </dev/null | paste -sd,'
 
 echo '--- a dropped table comes back with its constraints'
 moment=$(now)
@@ -88,6 +97,7 @@ soon has "degraded.*the app's database was dropped" exits '0|1' regrow status
 has 'had been dropped by then.*keeps its data' exits 1 regrow db restore --at "$(now)" --yes
 regrow db restore --at "$moment" --yes
 soon is 7 rows orders
+soon has 'whole restore, at 20[^ ]*Z serves again' exits 3 regrow db undo </dev/null
 soon is healthy health
 
 echo '--- both ends of each span of `db ls` can be restored'

@@ -159,6 +159,9 @@ pub struct DatabaseReport {
     pub verified: Option<Time>,
     /// The number of earlier generations of its data that are still on the nodes.
     pub former_generations: usize,
+    /// When its present data has replaced the data that `regrow db undo` returns to.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub switched_at: Option<Time>,
     /// One sentence for each.
     pub problems: BTreeMap<DatabaseProblem, String>,
 }
@@ -200,6 +203,15 @@ impl DatabaseReport {
     /// Whether a problem affects the database's health.
     pub fn is_degraded(&self) -> bool {
         self.problems.keys().any(|problem| problem.affects_health())
+    }
+
+    /// What `regrow db undo` does, for the question before it.
+    pub fn effect_of_undo(&self) -> String {
+        let moment = self.switched_at.map(|at| format!(", at {}", at.utc())).unwrap_or_default();
+        format!(
+            "The data from before the last import, upgrade, undo or whole restore{moment} serves again. \
+             The app will not see the commits since then."
+        )
     }
 }
 

@@ -39,7 +39,8 @@ async fn refusals() -> Result<()> {
     let base = ["migrate", "--from", &from, "--to", &to, "--yes", "--state", &state];
     for (more, says) in [
         (&["--once"][..], "give --by scan"),
-        (&["--once", "--by", "scan"], "set its notify-keyspace-events from \"\" to \"AE\""),
+        (&["--by", "scan"], "set its notify-keyspace-events from \"\" to \"AE\""),
+        (&["--once", "--by", "scan", "--verify", "1/10"], "set its notify-keyspace-events"),
         (&["--by", "scan", "--cut-over", "--way-back", "--proxy", "/none"], "--way-back does not work with --by scan"),
     ] {
         let ran = regrow(&[&base[..], more].concat())?;
@@ -64,11 +65,11 @@ async fn refusals() -> Result<()> {
     Ok(())
 }
 
-/// Once, without live writes: every type and encoding, values in pieces and several databases arrive, with functions and expiries.
+/// Once, without live writes or events: every type and encoding, values in pieces and several databases arrive, with functions and expiries.
 #[tokio::test]
 async fn once() -> Result<()> {
     needs!(REDIS);
-    let (source, target) = (hosted(&[])?, server(&[])?);
+    let (source, target) = (server(&HOSTED)?, server(&[])?);
     let mut link = open(&source).await?;
     send(&mut link, &every_kind()).await?;
     for command in largest(size(20 << 20, 512 << 20) as usize, size(200_000, 5_000_000)) {

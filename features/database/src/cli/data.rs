@@ -230,8 +230,7 @@ impl Undo {
     pub(super) async fn run(&self, database: SelectedDatabase<'_>) -> Result<(), Failure> {
         database.require_postgres()?;
         let group = database.status.group.clone();
-        let loss = "The app will not see the commits since then.";
-        self.consent.ask(&format!("This returns {group} to its data from before the last switch. {loss}"))?;
+        self.consent.ask(&format!("This replaces all data of {group}. {}", database.status.report.effect_of_undo()))?;
         switch(database, ManagerCommand::of(Operation::Undo), &format!("{group} serves its earlier data.")).await
     }
 }

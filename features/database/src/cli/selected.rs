@@ -126,7 +126,8 @@ fn find<'a>(app: &'a DeployDetails, name: Option<&Name>) -> Result<&'a DatabaseS
     let names = Vec::from_iter(all.iter().map(|database| database.name.as_str())).join(", ");
     if let Some(name) = name {
         let named = all.iter().find(|database| database.name == *name || database.group == *name);
-        return named.ok_or_else(|| Failure::new(Code::NotFound, format!("{app} has no database {name}, but {names}")));
+        let unknown = || Failure::new(Code::NotFound, format!("{app} has no database {name}; it has {names}"));
+        return named.ok_or_else(unknown);
     }
     let is_candidate = |database: &&DatabaseStatus| all.len() == 1 || database.engine == Engine::Postgres;
     match Vec::from_iter(all.iter().filter(is_candidate))[..] {

@@ -71,8 +71,8 @@ pub(crate) struct DumpScan {
     lacks_public: bool,
     /// It has created something other than its database.
     has_objects: bool,
-    is_of_pg_dump: bool,
-    has_trailer: bool,
+    /// The first lines of pg_dump without its last line. Several dumps can follow each other.
+    unfinished_dumps: usize,
     has_statement: bool,
     changes_database: bool,
     is_in_rows: bool,
@@ -92,8 +92,10 @@ pub(crate) enum LineUse {
 pub(crate) enum DumpError {
     #[error("the dump is empty")]
     Empty,
-    #[error("the dump is cut off: it lacks pg_dump's last line")]
+    #[error("the dump is cut off: it ends among its rows, or lacks pg_dump's last line")]
     CutOff,
+    #[error("the dump has a role or a setting that is not in UTF-8: make it with `pg_dump --encoding UTF8`")]
+    Encoding,
     #[error("the dump has several databases, or a whole server: make one with `pg_dump -Fc NAME`")]
     OtherDatabases,
     #[error(
@@ -157,13 +159,16 @@ impl DumpScan {
             self.note_database(line);
             return LineUse::Skip;
         }
-        if self.repeats_public(line) || is_unknown_to_older_servers(line) {
+        if self.repeats_public(line) || is_unknown_to_older_servers(line) || allows_any_bytes(line) {
             return LineUse::Skip;
         }
         self.note_names(line);
         self.is_in_rows = line.starts_with("COPY ") && line.ends_with(" FROM stdin;");
-        self.is_of_pg_dump |= line == "-- PostgreSQL database dump";
-        self.has_trailer |= line == "-- PostgreSQL database dump complete";
+        match line {
+            "-- PostgreSQL database dump" => self.unfinished_dumps += 1,
+            "-- PostgreSQL database dump complete" => self.unfinished_dumps = self.unfinished_dumps.saturating_sub(1),
+            _ => {}
+        }
         self.has_statement |= !line.is_empty() && !line.starts_with("--");
         self.has_objects |= starts_with(line.trim_start(), "CREATE");
         self.changes_database |= is_connect(line);
@@ -261,11 +266,19 @@ impl DumpScan {
         }
     }
 
+    /// Whether a name that Regrow repeats in its own statements was not in UTF-8.
+    fn has_unreadable_name(&self) -> bool {
+        let mut names = self.roles.iter().chain(self.settings.iter().map(|setting| &setting.value));
+        names.any(|name| name.contains(char::REPLACEMENT_CHARACTER))
+    }
+
     pub(crate) fn check(&self) -> Result<(), DumpError> {
         if self.changes_database {
             Err(DumpError::OtherDatabases)
-        } else if self.is_of_pg_dump && !self.has_trailer {
+        } else if self.unfinished_dumps > 0 || self.is_in_rows {
             Err(DumpError::CutOff)
+        } else if self.has_unreadable_name() {
+            Err(DumpError::Encoding)
         } else if !self.has_statement {
             Err(DumpError::Empty)
         } else {
@@ -282,6 +295,11 @@ fn starts_with(line: &str, start: &str) -> bool {
 /// pg_dump writes it from version 17 on. It only turns a limit off.
 fn is_unknown_to_older_servers(line: &str) -> bool {
     line == "SET transaction_timeout = 0;"
+}
+
+/// After it, `COPY` would store bytes that are not UTF-8, and no later export could be imported.
+fn allows_any_bytes(line: &str) -> bool {
+    line == "SET client_encoding = 'SQL_ASCII';" || line == "\\encoding SQL_ASCII"
 }
 
 fn is_in_identifier(c: char) -> bool {
@@ -364,8 +382,11 @@ mod tests {
     #[test]
     fn a_dump_that_would_leave_tables_out_is_refused() {
         let head = "--\n-- PostgreSQL database dump\n--\nCREATE TABLE a ();\n";
-        assert_eq!(scan(&format!("{head}-- PostgreSQL database dump complete\n")).check(), Ok(()));
-        assert_eq!(scan(head).check(), Err(DumpError::CutOff));
+        let whole = format!("{head}-- PostgreSQL database dump complete\n");
+        assert_eq!(scan(&whole.repeat(2)).check(), Ok(()));
+        for cut_off in [head, &format!("{whole}{head}"), &format!("{head}{whole}"), "COPY a FROM stdin;\n1\n"] {
+            assert_eq!(scan(cut_off).check(), Err(DumpError::CutOff), "{cut_off}");
+        }
         assert_eq!(scan("-- nothing\n\n").check(), Err(DumpError::Empty));
         assert_eq!(
             scan("\\connect shop\nCREATE TABLE a ();\n\\connect blog\n").check(),
@@ -373,6 +394,15 @@ mod tests {
         );
         let by_hand = "/***\n   Create database\n***/\nCREATE DATABASE shop;\n\\c shop;\nCREATE TABLE a ();\n";
         assert_eq!(scan(by_hand).check(), Ok(()));
+    }
+
+    #[test]
+    fn names_in_another_encoding_are_refused() {
+        let of_latin_1 = |bytes: &[u8]| scan(&String::from_utf8_lossy(bytes)).check();
+        assert_eq!(of_latin_1(b"CREATE TABLE a ();\nCOPY a FROM stdin;\nM\xfcller\n\\.\n"), Ok(()));
+        assert_eq!(of_latin_1(b"ALTER SCHEMA a OWNER TO \"j\xf6rg\";\n"), Err(DumpError::Encoding));
+        let setting = b"ALTER DATABASE a SET search_path TO 'b\xfcro';\nCREATE TABLE a ();\n";
+        assert_eq!(of_latin_1(setting), Err(DumpError::Encoding));
     }
 
     #[test]

@@ -103,6 +103,11 @@ impl History {
         self.earlier.last().copied().filter(|period| !self.discarded.contains(&period.id))
     }
 
+    /// The end of [`History::previous`].
+    pub(crate) fn switched_at(&self) -> Option<Time> {
+        self.previous().map(|_| self.current.since)
+    }
+
     /// The newest first.
     pub(crate) fn periods(&self) -> impl Iterator<Item = ServingPeriod> {
         std::iter::once(self.current).chain(self.earlier.iter().rev().copied())
@@ -178,7 +183,9 @@ mod tests {
     fn neither_pruned_nor_lost_data_is_a_way_back() {
         let restored = history(&[(1, 10), (2, 20)]);
         assert_eq!(restored.previous().map(|period| period.id.0), Some(1));
+        assert_eq!(restored.switched_at(), Some(Time(20 * DAY)));
         assert_eq!(restored.pruned().previous(), None);
+        assert_eq!(restored.pruned().switched_at(), None);
         assert_eq!(numbers(restored.pruned().discarded), [1]);
 
         let next = ServingPeriod { id: GenerationId(3), version: 17, since: Time(30 * DAY) };

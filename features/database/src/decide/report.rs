@@ -115,6 +115,7 @@ impl Reports {
             newest_backup: self.archive.newest,
             verified: self.archive.verified,
             former_generations: self.history.as_ref().map_or(0, |history| history.former().count()),
+            switched_at: self.history.as_ref().and_then(History::switched_at),
             problems: problems.filter_map(|(kind, text)| Some((kind, one_line(&text?)))).collect(),
         }
     }

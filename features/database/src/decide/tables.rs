@@ -61,19 +61,29 @@ impl TableRestore {
         gone.zip(present.iter().find(|column| !earlier.contains(column)))
     }
 
+    /// The condition that the rows `present` and `earlier` have the same primary key. `None`: they have no common one.
+    fn same_key(&self, present: &Table) -> Option<String> {
+        let columns = self.columns();
+        let key = Vec::from_iter(present.primary_key.iter().map(String::as_str));
+        let is_common = !key.is_empty() && key.iter().all(|column| columns.contains(column));
+        is_common.then(|| format!("({}) = ({})", qualified("present", &key), qualified("earlier", &key)))
+    }
+
+    /// For `from`: the rows in the table `copy` whose key `present` has with other values.
+    fn changed_rows(&self, present: &Table, copy: &str) -> Option<String> {
+        let same_key = self.same_key(present)?;
+        let [now, then] = ["present", "earlier"].map(|alias| qualified(alias, &self.columns()));
+        let table = present.own_rows();
+        Some(format!("{copy} earlier join {table} present on {same_key} where row({now})::text <> row({then})::text"))
+    }
+
     /// The query for the rows in the table `copy` that `present` lacks.
     fn missing_rows(&self, present: &Table, copy: &str) -> String {
         let columns = self.columns();
         let table = present.own_rows();
-        let has_key =
-            !present.primary_key.is_empty() && present.primary_key.iter().all(|key| columns.contains(&key.as_str()));
-        if has_key {
-            let key_of =
-                |alias: &str| Vec::from_iter(present.primary_key.iter().map(|key| format!("{alias}.{key}"))).join(", ");
+        if let Some(same_key) = self.same_key(present) {
             return format!(
-                "select * from {copy} earlier where not exists (select from {table} present where ({}) = ({}))",
-                key_of("present"),
-                key_of("earlier")
+                "select * from {copy} earlier where not exists (select from {table} present where {same_key})"
             );
         }
         // Some types, such as json, can be compared only as text.
@@ -124,6 +134,10 @@ pub(crate) fn script(tables: &[TableRestore], definitions: Option<[&str; 2]>) ->
             "added_{number} as (insert into {name} ({columns}) overriding system value {rows} returning 1)"
         ));
         results.push(format!("select {} || count(*) from added_{number}", result(name, "rows that are back")));
+        if let Some(changed) = table.changed_rows(present, &copy) {
+            let label = result(name, "rows that are not restored, because their key has other values now");
+            results.push(format!("select {label} || count(*) from {changed} having count(*) > 0"));
+        }
     }
     // Foreign keys are checked at the end of a statement, so the order of the tables does not matter.
     let with = if inserts.is_empty() { String::new() } else { format!("with {}\n", inserts.join(",\n")) };
@@ -134,6 +148,10 @@ pub(crate) fn script(tables: &[TableRestore], definitions: Option<[&str; 2]>) ->
     lines.extend(tables.iter().flat_map(|table| &table.earlier.sequences).map(advance));
     lines.push("commit;".to_owned());
     lines.join("\n")
+}
+
+fn qualified(alias: &str, columns: &[&str]) -> String {
+    Vec::from_iter(columns.iter().map(|column| format!("{alias}.{column}"))).join(", ")
 }
 
 fn result(table: &str, label: &str) -> String {

@@ -92,6 +92,10 @@ pub(crate) enum ManagerError {
         "{table} had the column {earlier}, and has {present} now, so its rows may not fit: give it a column {earlier} for the restore, or use `regrow db export --at`"
     )]
     OtherColumns { table: String, earlier: String, present: String },
+    #[error(
+        "the earlier rows do not fit the present data: {0}\n  name each table that they refer to with `--table`, or read them with `regrow db export --at` and add them by hand"
+    )]
+    RowsRefused(String),
     #[error("the database does not start on the restored files: {0}")]
     UnusableCopy(Box<ManagerError>),
     #[error("they have no data")]

@@ -168,6 +168,7 @@ pub(super) async fn run(args: Args, io: &mut Io) -> Result<Exit, Failure> {
         spool_bytes_max: args.spool_max << 20,
         patience: Duration::from_secs(args.patience),
         by_scan: args.by == By::Scan,
+        is_compared_once: args.once && args.verify.0 == Some(Extent::All),
         ..Options::default()
     };
     let again = resumed.is_some() && !args.compare && !args.consent.dry_run;

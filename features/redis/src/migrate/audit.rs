@@ -458,6 +458,7 @@ fn findings(
             );
         }
         match (&master.events, options.by_scan) {
+            (_, true) if options.is_compared_once => {}
             (Some(events), true) if !tells_all(events) => add(
                 Weight::Blocker,
                 format!(

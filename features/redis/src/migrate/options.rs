@@ -49,6 +49,8 @@ pub struct Options {
     pub loaders: usize,
     /// Whether keys are read by `SCAN` and `DUMP`, and changes known by keyspace events, because replication is refused. Not by default.
     pub by_scan: bool,
+    /// Whether it ends with one comparison of all keys, which finds each write that no event has told of. Not by default.
+    pub is_compared_once: bool,
 }
 
 impl Default for Options {
@@ -61,6 +63,7 @@ impl Default for Options {
             patience: Duration::from_secs(3600),
             loaders: 4,
             by_scan: false,
+            is_compared_once: false,
         }
     }
 }

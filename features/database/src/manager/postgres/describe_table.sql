@@ -21,8 +21,11 @@ select coalesce((select json_build_object(
         where tgrelid = pg_class.oid and not tgisinternal and tgenabled = 'O' and tgtype & 4 = 4
     ),
     'sequences', array(
-        select json_build_object('name', seqrelid::regclass::text, 'last_value', pg_sequence_last_value(seqrelid))
-        from pg_sequence join pg_depend on classid = 'pg_class'::regclass and objid = seqrelid
-        where refobjid = pg_class.oid and pg_sequence_last_value(seqrelid) is not null
+        -- A condition on the value itself would read all sequences, and fail at an unlogged one that a restore has left empty.
+        select to_json(own) from (
+            select seqrelid::regclass::text as name, pg_sequence_last_value(seqrelid) as last_value
+            from pg_sequence join pg_depend on classid = 'pg_class'::regclass and objid = seqrelid
+            where refobjid = pg_class.oid
+        ) own where last_value is not null
     )
 ) from pg_class where oid = to_regclass(:'table') and relkind in ('r', 'p')), 'null')

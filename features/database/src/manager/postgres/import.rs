@@ -4,8 +4,8 @@ use super::SUPERUSER;
 use super::client::Server;
 use super::founding::start_new;
 use super::operation::{RunningOperation, replace_data};
-use super::setup;
 use super::source::Source;
+use super::{setup, unlogged};
 use crate::decide::dump::SOURCE_VARIABLE;
 use crate::decide::dump::{DumpFormat, DumpScan, LineUse};
 use crate::decide::locale::{Locale, LocaleError};
@@ -64,6 +64,7 @@ async fn prepare(
     let secured: Vec<SecuredTable> = server.read_catalog(include_str!("secured_tables.sql")).await?;
     program::output_for(&mut server.catalog_psql(), &row_security::statements(&secured, old_roles)?).await?;
     hand_over(&server).await?;
+    unlogged::keep_rows(&server).await?;
     setup::extensions(&server, settings).await?;
     keep_settings(&server, &scan, old_roles.first(), session_settings).await?;
     server.as_login(manager, settings).query("select count(*) from pg_catalog.pg_class").await?;
@@ -159,7 +160,10 @@ async fn load(server: &Server, scan: &DumpScan, sql: &Path) -> Result<(), Manage
     }
     server.query(&preparation).await?;
     let mut psql = server.with_newest_clients().psql();
-    psql.args(["--command", &format!("set role {APP_ROLE}"), "--file"]).arg(sql);
+    // Errors name the file, and its folder means nothing to the user.
+    psql.current_dir(sql.parent().expect("it is in the operation's folder"));
+    psql.args(["--command", &format!("set role {APP_ROLE}"), "--file"]);
+    psql.arg(sql.file_name().expect("it is a file"));
     program::run(psql.stdin(Stdio::null()).stdout(Stdio::null())).await
 }
 

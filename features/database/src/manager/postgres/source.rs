@@ -72,6 +72,7 @@ impl Source {
         let mut command = self.local.command(program);
         command.env_remove("PGUSER").env_remove("PGDATABASE");
         command.env("PGPASSWORD", self.password.expose()).env("PGCONNECT_TIMEOUT", "20");
+        command.env("PGCLIENTENCODING", "UTF8");
         command.args(["--no-password", "--dbname", self.url.as_str()]);
         command
     }

@@ -8,7 +8,7 @@ use crate::decide::tables::{self, RESULT_MARK, Table, TableRestore};
 use crate::manager::context::Manager;
 use crate::manager::error::{ManagerError, cannot};
 use crate::manager::program;
-use postgres_protocol::escape::escape_literal;
+use postgres_protocol::escape::{escape_identifier, escape_literal};
 use regrow_client::exit::say;
 use regrow_model::Time;
 use std::fs::File;
@@ -58,10 +58,12 @@ async fn describe_all(earlier: &Server, present: &Server, names: &[String]) -> R
 
 /// The table that the app means by a name. Capital letters need no quotes.
 async fn full_name(server: &Server, name: &str) -> Result<String, ManagerError> {
-    let text = escape_literal(name);
+    let with_quoted_parts = Vec::from_iter(name.splitn(2, '.').map(escape_identifier)).join(".");
+    let readings = [escape_identifier(name), with_quoted_parts, name.to_owned()];
+    let lookups = readings.map(|reading| format!("pg_catalog.to_regclass({})", escape_literal(&reading))).join(", ");
     let query = format!(
         "select (pg_catalog.pg_identify_object('pg_catalog.pg_class'::regclass, found, 0)).identity
-        from coalesce(pg_catalog.to_regclass(pg_catalog.quote_ident({text})), pg_catalog.to_regclass({text})) found"
+        from coalesce({lookups}) found"
     );
     let found = server.query(&query).await?;
     if found.is_empty() { Err(ManagerError::NoTable(name.to_owned())) } else { Ok(found) }
@@ -107,8 +109,8 @@ async fn load(operation: &RunningOperation<'_>, present: &Server, script: &str) 
     let output = match program::output_for(present.psql().current_dir(operation.file("")), script).await {
         Ok(output) => output,
         // A lost connection can hide a commit, so only an error of the server proves that nothing has changed.
-        Err(ManagerError::Program { program, output }) if output.contains("ERROR:") => {
-            return Err(ManagerError::Unchanged(Box::new(ManagerError::Program { program, output })));
+        Err(ManagerError::Program { output, .. }) if output.contains("ERROR:") => {
+            return Err(ManagerError::Unchanged(Box::new(ManagerError::RowsRefused(output))));
         }
         Err(error) => return Err(error),
     };

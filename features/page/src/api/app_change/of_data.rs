@@ -114,8 +114,8 @@ fn of_database(request: ChangeRequest<'_>, database: &DatabaseStatus) -> Result<
         }
         Verb::RestoreDatabase => restore(request, database)?,
         Verb::Undo => {
-            let effect = "The database returns to its data from before the last restore, import or upgrade. The app will not see the commits since then.";
-            Change { basis: generations(), ..change("Undo the last switch of", effect, "undo", run(Operation::Undo)?) }
+            let effect = database.report.effect_of_undo();
+            Change { basis: generations(), ..change("Undo the last switch of", &effect, "undo", run(Operation::Undo)?) }
         }
         Verb::Prune => {
             let effect = "The nodes delete the data from before the last restore, import or upgrade, so there is no way back to it. Backups stay.";
