@@ -108,7 +108,6 @@ has 'rows that are back: 1' regrow db restore --at "$moment" --table public.Orde
 
 echo '--- an upgrade, and an export'
 regrow db upgrade db --to 18 --yes
-soon has '^[^0-9]*1$' as_app 'table sessions'
 soon is "$EXPECTED" answers
 regrow db export db >../own.dump
 regrow db import ../own.dump --yes

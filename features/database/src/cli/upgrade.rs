@@ -47,7 +47,8 @@ impl Upgrade {
         }
         database.require_postgres()?;
         database.primary()?;
-        self.consent.ask(&format!("This stops {group} while a copy of its data is converted to version {version}."))?;
+        let stop = format!("This stops {group} while a copy of its data is converted to version {version}.");
+        self.consent.ask(&format!("{stop} Like each restart, it empties unlogged tables."))?;
         if !database.status.installed_versions.contains(&version) {
             database.change(DatabaseChange::Install(Some(version)), false).await?;
             database.wait_for(|_| true).await?;

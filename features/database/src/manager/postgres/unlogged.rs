@@ -1,4 +1,4 @@
-//! Keeps the rows of unlogged tables through an import or an upgrade.
+//! Keeps the rows of unlogged tables through an import.
 //!
 //! Patroni starts each server as a replica, which empties them.
 
@@ -9,7 +9,7 @@ use regrow_client::exit::say;
 
 /// It has no time limit.
 pub(super) async fn keep_rows(server: &Server) -> Result<(), ManagerError> {
-    let output = program::output_for(&mut server.of_app().catalog_psql(), include_str!("unlogged.sql")).await?;
+    let output = program::output_for(&mut server.catalog_psql(), include_str!("unlogged.sql")).await?;
     let tables = output.trim();
     if !tables.is_empty() {
         say(format!(
