@@ -43,4 +43,5 @@ regrow backup verify --group cache
 has verified regrow backup ls --group cache
 stop TERM "$TOP/writer"
 regrow backup restore --group cache --yes
-soon is "$(cache get second)" cache get first
+soon has '^[1-9]' cache get first
+is "$(cache get second)" cache get first
