@@ -205,7 +205,7 @@ impl DatabaseReport {
         self.problems.keys().any(|problem| problem.affects_health())
     }
 
-    /// What `regrow db undo` does, for the question before it.
+    /// The text with which the command and the page ask for consent to an undo.
     pub fn effect_of_undo(&self) -> String {
         let moment = self.switched_at.map(|at| format!(", at {}", at.utc())).unwrap_or_default();
         format!(

@@ -103,7 +103,7 @@ impl History {
         self.earlier.last().copied().filter(|period| !self.discarded.contains(&period.id))
     }
 
-    /// The end of [`History::previous`].
+    /// The time of the last switch, if [`History::previous`] is a way back.
     pub(crate) fn switched_at(&self) -> Option<Time> {
         self.previous().map(|_| self.current.since)
     }
