@@ -72,7 +72,7 @@ has "psql:dump:$(($(wc -l <../public.sql) + 1)): ERROR.*nonsense" exits 1 import
 is "$EXPECTED" answers
 
 echo '--- a schema with a file of data that is cut off'
-foreign pg_dump --data-only | sed '/^zed/q' >../data.sql
+foreign pg_dump --data-only | sed -n '1,/^zed/p' >../data.sql
 foreign pg_dump --schema-only | cat - ../data.sql >../both.sql
 has 'cut off' exits 1 regrow db import ../both.sql --old-role web --yes
 
