@@ -107,8 +107,9 @@ as_app 'delete from "Orders"'
 has 'rows that are back: 1' regrow db restore --at "$moment" --table public.Orders --yes
 
 echo '--- an upgrade, and an export'
-regrow db upgrade db --to 18 --yes
+has 'logged from now on: public.sessions' regrow db upgrade db --to 18 --yes
 soon is "$EXPECTED" answers
+soon has '^[^0-9]*1$' as_app 'table sessions'
 regrow db export db >../own.dump
 regrow db import ../own.dump --yes
 soon is "$EXPECTED" answers
@@ -128,6 +129,13 @@ export REDIS=rediss://:old-password@10.77.0.1:6380
 has 'add `--insecure`' exits 1 regrow db import --from-env REDIS --into cache
 regrow db import --from-env REDIS --into cache --insecure
 is hello cache get greeting
+
+echo '--- a Redis that hides its settings too'
+start 1 ../redis-hidden redis-server --bind 10.77.0.1 127.0.0.1 --port 6382 --save '' --requirepass old-password "${hosted[@]}" --rename-command CONFIG ''
+soon is OK redis-cli -p 6382 -a old-password --no-auth-warning mset greeting hello farewell bye
+cache flushall
+HIDDEN=redis://:old-password@10.77.0.1:6382 regrow db import --from-env HIDDEN --into cache
+is bye cache get farewell
 
 echo "--- Valkey's own export"
 cache expire greeting 9000

@@ -23,8 +23,6 @@ change_leader() {
 start_mirror
 rent 2 3 4
 create_cluster 2 3 4
-# The first node downloads for the cluster, and its files are out of reach while it is stopped.
-[ "$(leader)" != 2 ] || change_leader
 soon has healthy regrow status
 server=$(basename "$CHANNEL"/linux-*/postgresql-18*)
 touch "$server.held"

@@ -8,7 +8,7 @@ use regrow_model::{InstanceId, Time};
 
 pub use crate::decide::dump::SOURCE_VARIABLE;
 
-/// Each is a verb of `regrow db`.
+/// Each is a command of the manager.
 pub enum Operation {
     /// Open the engine's client.
     Shell,
@@ -28,6 +28,8 @@ pub enum Operation {
     Switchover(InstanceId),
     /// Force a new primary.
     Promote,
+    /// Make the unlogged tables that have rows logged.
+    LogTables,
     /// Convert the data to this major version.
     Upgrade(u32),
 }
@@ -55,6 +57,7 @@ impl Operation {
             Operation::Prune => "prune",
             Operation::Switchover(_) => "switchover",
             Operation::Promote => "promote",
+            Operation::LogTables => "log-tables",
             Operation::Upgrade(_) => "upgrade",
         }
     }

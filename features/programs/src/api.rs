@@ -1,7 +1,9 @@
-//! `POST /api/program-files/{sha256}`, by which nodes get a pinned file. An empty response means: ask again, it is on its way.
+//! `/api/program-files/{sha256}`, by which nodes get a pinned file. An empty response to `POST` means: ask again, it is on its way.
 
+use crate::cache::{FileCache, Progress};
 use crate::catalog::PinnedFile;
 use crate::downloads::Downloads;
+use axum::Json;
 use axum::body::Body;
 use axum::extract::{Path, State};
 use axum::http::Method;
@@ -10,6 +12,7 @@ use regrow_api::AgentError;
 use regrow_api::mount::{Api, Permission};
 use regrow_api::wire::Refusal;
 use regrow_control::access::Asked;
+use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
 pub(crate) const FILES: &str = "/api/program-files";
@@ -17,15 +20,40 @@ const PERMISSIONS: &[Permission] = &[("/api/program-files/*", |_| Asked::Uplink)
 /// Shorter than the patience of the node that asks.
 const WAIT_MAX: Duration = Duration::from_secs(20);
 
+/// A control node's state with regard to one file.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Offer {
+    pub(crate) progress: Progress,
+    pub(crate) is_leader: bool,
+}
+
+impl Offer {
+    pub(crate) async fn of(agent: &Agent, file: &PinnedFile) -> Offer {
+        let is_leader = agent.inspect(|reconciler| reconciler.leads()).await.unwrap_or_default();
+        Offer { progress: FileCache::in_data(&agent.data).progress(file), is_leader }
+    }
+}
+
 pub(crate) fn api(agent: Agent) -> Api {
-    let summary = "Responds with a file of the programs that Regrow installs.";
-    Api::new(FILES, PERMISSIONS).internal(Method::POST, "/api/program-files/{sha256}", summary, send).with_state(agent)
+    let path = "/api/program-files/{sha256}";
+    Api::new(FILES, PERMISSIONS)
+        .internal(Method::GET, path, "Says whether this node has a file of the programs that Regrow installs.", offer)
+        .internal(Method::POST, path, "Responds with a file of the programs that Regrow installs.", send)
+        .with_state(agent)
 }
 
 /// A caller names only a checksum of this release's list, so it cannot make the node request any other URL.
-async fn send(State(agent): State<Agent>, Path(sha256): Path<String>) -> Result<Body, Refusal> {
+fn pinned(sha256: &str) -> Result<PinnedFile, AgentError> {
     let unknown = || AgentError::NotFound("this release of Regrow has no such file".to_owned());
-    let file = PinnedFile::with_checksum(&sha256).ok_or_else(unknown)?;
+    PinnedFile::with_checksum(sha256).ok_or_else(unknown)
+}
+
+async fn offer(State(agent): State<Agent>, Path(sha256): Path<String>) -> Result<Json<Offer>, Refusal> {
+    Ok(Json(Offer::of(&agent, &pinned(&sha256)?).await))
+}
+
+async fn send(State(agent): State<Agent>, Path(sha256): Path<String>) -> Result<Body, Refusal> {
+    let file = pinned(&sha256)?;
     let downloads = Downloads::of(&agent).await?;
     let Ok(downloaded) = tokio::time::timeout(WAIT_MAX, downloads.download_here(&file)).await else {
         return Ok(Body::empty());

@@ -11,6 +11,7 @@ use regrow_http::transfer::{Credentials, Transfer};
 use regrow_sys::error::reason;
 use regrow_sys::file::{self, if_exists};
 use regrow_text::url::without_password;
+use serde::{Deserialize, Serialize};
 use std::fs::{self, File, TryLockError};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -21,6 +22,16 @@ const POLL: Duration = Duration::from_millis(200);
 
 #[derive(Clone)]
 pub(crate) struct FileCache(PathBuf);
+
+/// How far a node is with a file, the furthest first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Progress {
+    Complete,
+    /// The download is under way, or has failed.
+    Begun,
+    Missing,
+}
 
 /// Why a node does not have a file.
 #[derive(Debug, thiserror::Error)]
@@ -44,6 +55,16 @@ impl FileCache {
 
     pub(crate) fn folder(&self) -> &Path {
         &self.0
+    }
+
+    pub(crate) fn progress(&self, file: &PinnedFile) -> Progress {
+        if self.path(file).exists() {
+            Progress::Complete
+        } else if self.0.join(file.sha256).exists() {
+            Progress::Begun
+        } else {
+            Progress::Missing
+        }
     }
 
     /// Its path, if it is here and intact.

@@ -1,13 +1,14 @@
-//! Gets pinned files onto this node: from the control node that downloads for the cluster, or else from their origin.
+//! Gets pinned files onto this node: from a control node that has them or downloads them, or else from their origin.
 
 use crate::api::FILES;
 use crate::cache::{DownloadError, FileCache, blocking};
 use crate::catalog::PinnedFile;
+use crate::sources;
 use futures_util::{StreamExt, TryStreamExt};
 use regrow_agent::{Agent, other_agents};
 use regrow_api::AgentError;
 use regrow_build::conda::{self, Channel};
-use regrow_model::{Name, View};
+use regrow_model::Name;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -60,15 +61,15 @@ impl Downloads {
         if let Some(path) = self.cache.find(file).await? {
             return Ok(path);
         }
-        if let Some(agent) = &self.agent {
-            match from_downloader(agent, file).await {
-                Ok(Some(content)) => {
+        let Some(agent) = &self.agent else { return self.download_here(file).await };
+        for node in sources::of(agent, file).await.iter().take_while(|node| **node != agent.node) {
+            match from_node(agent, node, file).await {
+                Ok(content) => {
                     if let Some(path) = self.cache.add(file, content).await? {
                         return Ok(path);
                     }
                 }
-                Ok(None) => {}
-                Err(error) => tracing::debug!("the cluster does not provide {}: {error}", file.name()),
+                Err(error) => tracing::debug!("node {node} does not provide {}: {error}", file.name()),
             }
         }
         self.download_here(file).await
@@ -87,27 +88,19 @@ impl Downloads {
     }
 }
 
-/// The URL of the first control node that responds, unless that is this node. It stays the same when the leader changes.
-fn downloader(view: &View, own: &Name) -> Option<String> {
-    let mut candidates = view.control_nodes().map(|(node, _)| node).take_while(|node| *node != own);
-    candidates.find_map(|node| other_agents::url(view, node).ok())
-}
-
-/// `None`: this node downloads for the cluster.
-async fn from_downloader(agent: &Agent, file: &PinnedFile) -> Result<Option<Vec<u8>>, PeerError> {
-    loop {
-        let url = agent.inspect(|reconciler| downloader(reconciler.view(), reconciler.node())).await?;
-        let Some(url) = url else { return Ok(None) };
-        let client = agent.others.client(&url)?;
-        let path = format!("{FILES}/{}", file.sha256);
+/// Waits while that node downloads it.
+async fn from_node(agent: &Agent, node: &Name, file: &PinnedFile) -> Result<Vec<u8>, PeerError> {
+    let node = node.clone();
+    let url = agent.inspect(move |reconciler| other_agents::url(reconciler.view(), &node)).await?;
+    let client = agent.others.client(&url.map_err(AgentError::Unavailable)?)?;
+    let path = format!("{FILES}/{}", file.sha256);
+    let mut content = Vec::new();
+    while content.is_empty() {
         let response = tokio::time::timeout(SILENCE_MAX, client.download(&path, serde_json::Value::Null)).await?;
         let mut chunks = response.map_err(other_agents::refused)?.boxed();
-        let mut content = Vec::new();
         while let Some(chunk) = tokio::time::timeout(SILENCE_MAX, chunks.try_next()).await?? {
             content.extend_from_slice(&chunk);
         }
-        if !content.is_empty() {
-            return Ok(Some(content));
-        }
     }
+    Ok(content)
 }

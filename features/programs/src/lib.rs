@@ -1,7 +1,7 @@
 //! The programs that Regrow installs for databases and backups, as finished files with known checksums.
 //!
 //! **Flow.** `programs.json` names the packages, and `scripts/lock_programs.py` pins their files in `programs.lock`.
-//! A node that needs a file asks the first control node, which downloads it and keeps it.
+//! A node that needs a file gets it from a control node that has it. If none has, one downloads it and keeps it.
 //!
 //! **Guarantees.** A file is used only if it has its checksum. A download goes on when its caller is gone, so a new leader
 //! finds it. Design: `docs/design/0080-databases.md`.
@@ -10,6 +10,7 @@ mod api;
 mod cache;
 mod catalog;
 mod downloads;
+mod sources;
 
 pub use cache::DownloadError;
 pub use catalog::{PinnedFile, ProgramSet};

@@ -3,7 +3,8 @@ use super::{Consent, DatabaseChoice};
 use crate::operation::Operation;
 use clap::Args;
 use regrow_client::exit::{Failure, print, say};
-use regrow_model::database::{DatabaseChange, DatabaseOrigin};
+use regrow_model::database::{DatabaseChange, DatabaseOrigin, DatabaseProblem};
+use regrow_model::spec::Engine;
 
 /// Install the minor release that this Regrow has, or convert to a newer major version
 ///
@@ -36,7 +37,7 @@ impl Upgrade {
         }
         match self.to {
             Some(version) => self.convert(database, version).await,
-            None => database.change(DatabaseChange::Install(self.install), false).await,
+            None => install(&database, self.install).await,
         }
     }
 
@@ -47,10 +48,9 @@ impl Upgrade {
         }
         database.require_postgres()?;
         database.primary()?;
-        let stop = format!("This stops {group} while a copy of its data is converted to version {version}.");
-        self.consent.ask(&format!("{stop} Like each restart, it empties unlogged tables."))?;
+        self.consent.ask(&format!("This stops {group} while a copy of its data is converted to version {version}."))?;
         if !database.status.installed_versions.contains(&version) {
-            database.change(DatabaseChange::Install(Some(version)), false).await?;
+            install(&database, Some(version)).await?;
             database.wait_for(|_| true).await?;
         }
         database.run(ManagerCommand::of(Operation::Upgrade(version))).await?;
@@ -60,4 +60,15 @@ impl Upgrade {
         }
         print(&format!("{group} serves its data with version {version}. `regrow db undo` returns to the old one.\n"))
     }
+}
+
+/// Restarts the database with the newest programs, and with those of a further major version.
+async fn install(database: &SelectedDatabase<'_>, further: Option<u32>) -> Result<(), Failure> {
+    let status = &database.status;
+    // A database that is down, or that has lost the app's data, may need these programs for its restore.
+    let is_serving = status.primary.is_some() && !status.report.problems.contains_key(&DatabaseProblem::Missing);
+    if status.engine == Engine::Postgres && is_serving {
+        database.run(ManagerCommand::of(Operation::LogTables)).await?;
+    }
+    database.change(DatabaseChange::Install(further), false).await
 }

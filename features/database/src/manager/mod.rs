@@ -89,6 +89,8 @@ enum Verb {
     },
     /// Replace the data with an empty database
     Empty,
+    /// Make the unlogged tables that have rows logged, so that a restart keeps those
+    LogTables,
     /// Convert the data to another major version
     Upgrade {
         /// Its programs must be installed
@@ -153,6 +155,7 @@ async fn of_postgres(manager: &Manager, settings: &Settings, verb: Verb) -> Resu
         }
         Verb::Restore { at, .. } => postgres::restore::run(manager, settings, at.map(Time)).await,
         Verb::Empty => postgres::founding::start_empty(manager, settings).await,
+        Verb::LogTables => postgres::unlogged::run(manager, settings).await,
         Verb::Upgrade { to } => postgres::upgrade::run(manager, settings, to).await,
         Verb::Undo => postgres::operation::undo(manager, settings).await,
         Verb::Prune => postgres::operation::prune(manager, settings).await,
@@ -177,6 +180,7 @@ async fn of_valkey(manager: &Manager, settings: &Settings, verb: Verb) -> Result
         | Verb::Promote
         | Verb::Restore { .. }
         | Verb::Empty
+        | Verb::LogTables
         | Verb::Upgrade { .. }
         | Verb::Undo
         | Verb::Prune => Err(ManagerError::OnlyPostgres),

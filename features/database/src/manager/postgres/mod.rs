@@ -24,7 +24,7 @@ mod standalone;
 pub(super) mod switchover;
 pub(super) mod tables;
 mod transfer;
-mod unlogged;
+pub(super) mod unlogged;
 pub(super) mod upgrade;
 
 /// It is not called `postgres`, so that an import can treat that name like any other role.

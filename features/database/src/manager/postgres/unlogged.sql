@@ -1,4 +1,7 @@
 -- Makes the unlogged tables that have rows logged, and returns their names. The tables that they refer to and all sequences follow.
+-- The app's queries would wait behind a lock that this waits for.
+set lock_timeout = '5s';
+
 create temporary table needed as
 with recursive needed (relation) as (
     select oid from pg_class where relpersistence = 'u' and relkind in ('r', 'S') and pg_relation_size(oid) > 0

@@ -5,7 +5,7 @@ use super::collations::{self, Scope};
 use super::folders::MemberFolder;
 use super::operation::{RunningOperation, flush_if_possible, replace_data};
 use super::standalone::{Standalone, initdb, remove_patroni};
-use super::{RUN_FOLDER, SUPERUSER};
+use super::{RUN_FOLDER, SUPERUSER, unlogged};
 use crate::decide::history::OperationStage;
 use crate::decide::settings::Settings;
 use crate::manager::context::Manager;
@@ -65,6 +65,7 @@ async fn prepare(
 
     let standalone = Standalone::start(version, &operation.data()).await?;
     collations::rebuild_indexes(&standalone.server, Scope::All).await?;
+    unlogged::keep_rows(&standalone.server.of_app()).await?;
     // pg_upgrade leaves out some of the planner's statistics.
     program::output_for(&mut standalone.server.of_app().psql(), &format!("{UPDATE_EXTENSIONS}\nanalyze;")).await?;
     standalone.stop().await?;
