@@ -1,12 +1,11 @@
 # Everything a newcomer types. `make run` and `make test` install what is missing.
 
 CARGO ?= cargo
-EXAMPLE ?= examples/web/regrow.yaml
 
 .PHONY: help run check test test-all t lint bench build package dist docs install-run install-check install-test install-bench install-package sim soak fuzz
 
 help:
-	@echo "make run     build Regrow, run examples/web: three web servers behind HAProxy (Ctrl-C stops it)"
+	@echo "make run     build Regrow, deploy examples/shop with PostgreSQL on one local node (Ctrl-C stops it)"
 	@echo "make package build a .deb, an .rpm and a .tar.gz in target/package; PROFILE=dev: of the debug build, quickly"
 	@echo "make dist    build a release for x86-64, ARM64 and macOS in target/dist; RELEASE_URL: where it will be published"
 	@echo "make check   linters, unit tests and the simulator; needs no root and installs no system package"
@@ -24,7 +23,7 @@ help:
 # Without optimisation: it compiles in a third of the time, and the example needs no speed.
 run: install-run
 	$(CARGO) build --locked -p regrow
-	./target/debug/regrow up $(EXAMPLE)
+	scripts/run.sh target/debug/regrow
 
 build:
 	$(CARGO) build --release --locked -p regrow

@@ -43,7 +43,7 @@ def deploy(cluster: Cluster, name: str) -> None:
     folder = cluster.folder / name
     folder.mkdir()
     shutil.copy(ROOT / "tests/page/server.pl", folder)
-    (folder / "regrow.yaml").write_text(json.dumps({"app": name, "edition": 2, "sandbox": False, "groups": {"web": group}}))
+    (folder / "regrow.yaml").write_text(json.dumps({"app": name, "sandbox": False, "groups": {"web": group}}))
     regrow(cluster, "deploy", "-C", name)
     for number in range(1, RELEASES):
         regrow(cluster, "env", "set", "--app", name, f"NUMBER={number}")

@@ -45,7 +45,7 @@ def state_on(node: str) -> Path:
 
 def deploy_app(files: int) -> None:
     """It starts on n2, and may use n3."""
-    os.environ.update(REGROW_DATA="n1", REGROW_EDITION="2", REGROW_CACHE=str(Path("cache").resolve()))
+    os.environ.update(REGROW_DATA="n1", REGROW_CACHE=str(Path("cache").resolve()))
     os.environ["PATH"] = f"{RESTIC.parent}:{os.environ['PATH']}"
     Path().chmod(0o755)
     start_nodes(REGROW)

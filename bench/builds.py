@@ -126,7 +126,7 @@ def time_deploys(regrow: str | Path, count: int) -> Figures:
 
 def by_regrow(count: int, extra_files: int) -> Figures:
     prepare(REGROW, extra_files)
-    Path("regrow.yaml").write_text(f"{{cluster: bench, edition: 2, runtimes: {{mirror: '{MIRROR}/conda'}}}}")
+    Path("regrow.yaml").write_text(f"{{cluster: bench, runtimes: {{mirror: '{MIRROR}/conda'}}}}")
     shell(f"echo PIP_INDEX_URL={MIRROR}/pypi >index.env; '{REGROW}' apply; '{REGROW}' deploy -C shop --env-file index.env")
     return time_deploys(REGROW, count)
 

@@ -60,6 +60,8 @@ class Cluster:
 
     def __init__(self, spec, files=(), flags=()):
         self.folder = Path(tempfile.mkdtemp(prefix="regrow-bench-"))
+        # Groups run as an unprivileged user.
+        self.folder.chmod(0o755)
         (self.folder / "run").mkdir()
         (self.folder / "regrow.yaml").write_text(spec)
         for name, text in files:

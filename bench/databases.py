@@ -119,7 +119,7 @@ class ByRegrow(Cluster):
         for host in [CLIENT, *MEMBERS]:
             self.boot(host)
         start_mirror("database-channel", WHEELS)
-        Path("regrow.yaml").write_text(json.dumps({"cluster": "bench", "edition": 2, "runtimes": {"mirror": f"{MIRROR}/conda"}}))
+        Path("regrow.yaml").write_text(json.dumps({"cluster": "bench", "runtimes": {"mirror": f"{MIRROR}/conda"}}))
         web = {"command": ["sleep", "infinity"], "placement": {"nodes": [f"n{CLIENT}"]}}
         database = {"engine": "postgres", "nodes": [f"n{host}" for host in MEMBERS]}
         Path("shop/regrow.yaml").write_text(json.dumps({"app": "shop", "groups": {"web": web}, "databases": {"db": database}}))

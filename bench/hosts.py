@@ -18,6 +18,8 @@ class Lan:
     def __init__(self, stack: ExitStack) -> None:
         self.stack = stack
         self.folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="regrow-bench-")))
+        # Groups run as an unprivileged user.
+        self.folder.chmod(0o755)
         self.agents: dict[str, subprocess.Popen[bytes]] = {}
         self.add_namespace("hub")
         self.ip("hub", "link add lan type bridge", "addr add 10.78.0.100/16 dev lan", "link set lan up")

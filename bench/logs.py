@@ -29,6 +29,7 @@ groups:
     size: {size}
     provider: process
     command: [{python}, -B, {script}, "{paced}", "{total}"]
+    user: root
     logs: {{keep: 30, archive_mib: 8192}}
     environment: {environment}
 """

@@ -109,7 +109,7 @@ def first_start(is_ours: bool) -> Figures:
         nomad.prepare()
     mark, start = Path("started").resolve(), time.monotonic()
     command = ["sh", "-c", f">{mark}; exec sleep 600"]
-    spec = json.dumps({"cluster": "first", "groups": {"first": {"command": command}}})
+    spec = json.dumps({"cluster": "first", "groups": {"first": {"command": command, "user": "root"}}})
     with closing(Cluster(spec)) if is_ours else nomad.node([nomad.group("first", 1, command)]):
         until("it runs", mark.exists, 0.002)
         return {"start": [(time.monotonic() - start) * 1000]}

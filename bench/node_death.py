@@ -179,6 +179,7 @@ def measure_nomad() -> list[tuple[float, float]]:
 def measure(kills_leader: bool) -> tuple[float, float]:
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="regrow-bench-")))
+        folder.chmod(0o755)
         hosts = Hosts(LAPTOP)
         stack.callback(hosts.remove)
         cluster = Cluster(folder, hosts)

@@ -28,6 +28,7 @@ groups:
   talker: {command: [sh, -c, 'seq -f "line %0300g" 150000; exec sleep 3000']}
   victim:
     command: [sh, -c, 'echo $$$$ > started; exec sleep 3000']
+    user: root
     backoff: {first: 1ms, max: 1ms, reset: 1ms}
     update: {rollback: false}
 """
@@ -125,6 +126,7 @@ def measure_nomad(count: int) -> Figures:
 def section(quick: bool) -> str:
     count, their_count = (10, 3) if quick else (100, 20)
     with tempfile.TemporaryDirectory(prefix="regrow-bench-") as folder:
+        Path(folder).chmod(0o755)
         times, peak = measure(Path(folder), count)
     theirs = trial.run(measure_nomad, their_count)
     table = Table("SIGKILL → the next process runs, ms; load", "Regrow's median", "its p99", "Nomad's median", "ratio")

@@ -59,7 +59,7 @@ def regrow(routes: int, https: int, folder: Path, ports: str = "23060-23079") ->
     web = {"command": ["haproxy", "-db", "-f", "app.cfg"], "size": 3, "check": "/", "domain": "localhost",
            "port": ports, "backoff": {"first": "1ms", "max": "1ms", "reset": "1ms"}}
     others = {f"r{n}": {"domain": f"r{n}.test", "service": f"r{n}"} for n in range(1, routes)}
-    spec = {"cluster": "bench", "edition": 2, "proxy": {"address": "127.0.0.1", "http": free_port(), "https": https},
+    spec = {"cluster": "bench", "proxy": {"address": "127.0.0.1", "http": free_port(), "https": https},
             "groups": {"web": web}, "routes": others}
     cluster = Cluster(json.dumps(spec), [("app.cfg", APP)], ["--master-key", str(folder / "master.key")])
     try:
@@ -204,7 +204,7 @@ def memory_around_new_domains(folder: Path, count: int, with_own_routes: bool) -
         for n in range(added):
             routes.setdefault(f"new{n}" if with_own_routes else "r0", []).append(f"new{n}.test")
         return json.dumps({
-            "cluster": "bench", "edition": 2, "proxy": {"address": "127.0.0.1", "http": http_port, "https": https_port},
+            "cluster": "bench", "proxy": {"address": "127.0.0.1", "http": http_port, "https": https_port},
             "groups": {"web": {"command": ["python3", "holder.py"], "check": {"tcp": True}}},
             "routes": {name: {"domain": domains, "service": "web", "https": "optional"} for name, domains in routes.items()}})
 

@@ -20,7 +20,7 @@ PORT, RATE, CORES_MAX = 19200, 20_000, 0.1
 SPEC = """
 cluster: bench
 groups:
-  web: {{command: [sh, -c, '{python} -B {script} {lines}; exec sleep 1h'], logs: {{keep: 40}}}}
+  web: {{command: [sh, -c, '{python} -B {script} {lines}; exec sleep 1h'], user: root, logs: {{keep: 40}}}}
 """
 TARGET = f"logs: {{search: {{protocol: elasticsearch, url: 'http://127.0.0.1:{PORT}/bench', bulk_settings: true}}}}\n"
 

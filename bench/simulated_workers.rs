@@ -10,7 +10,6 @@ use regrow_agent::uplink::{ControlNodes, Hello, Recipient, Uplink, UplinkEvent};
 use regrow_api::BoxFuture;
 use regrow_client::credentials::Access;
 use regrow_control::reconcile::{Input, Output, Reconciler, StoreChange};
-use regrow_model::feature::Feature;
 use regrow_model::observed::{EndpointState, Node};
 use regrow_model::plan::CheckTarget;
 use regrow_model::process::{Exit, ProcessId};
@@ -82,7 +81,6 @@ impl Worker {
         let record = Node {
             address: address.to_owned(),
             since: now(),
-            features: Feature::known(),
             tags: [("role".to_owned(), "worker".to_owned())].into(),
             worker: true,
             ..Node::default()

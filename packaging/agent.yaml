@@ -39,8 +39,8 @@
 #dns-forward: []
 # Networks that get large answers over UDP, and may have other names forwarded.
 #dns-trust: []
-# Rights of this machine's other users while there are no TLS keys: none, keys, services, reader, operator or admin.
-#local-users: keys
+# Rights of this machine's other users while there are no TLS keys: none, status, keys, services, reader, operator or admin.
+#local-users: status
 # Requests a second to the HTTP listener, for each client and each login; 0: no limit.
 #http-rate: 1000
 # The same for the etcd API.

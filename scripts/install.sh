@@ -101,7 +101,7 @@ for_long_scenarios() {
 
 target=${1:?run, check, test, test-all, soak, bench, package or dist}
 case $target in
-run) packages=(haproxy python3) ;;
+run) packages=(haproxy iproute2 iptables) ;;
 check) nextest=yes ;;
 test) for_test ;;
 test-all) for_long_scenarios ;;

@@ -18,6 +18,8 @@ groups:
   front:
     service: front
     command: [shop-front, run, web]
+    user: shop-front
+    directory: /
     domain: "*"
     environment: {API: "http://${service.api}/"}
     update: {health_within: 1m, rollback: true}

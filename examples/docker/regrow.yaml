@@ -21,6 +21,7 @@ groups:
     size: 1
     provider: process
     command: [haproxy, -W, -db, -f, run/haproxy.cfg]
+    user: root  # it creates its socket in run/
     port: 8080
     after: [template/haproxy]
 

@@ -30,7 +30,7 @@ NO_HISTORY = str(uuid.UUID(int=0))
 
 ADDRESS = os.environ["ADDRESS"]
 SLOT = int(os.environ["SLOT"])
-DATA = Path("/srv/galera", os.environ["INSTANCE"])
+DATA = Path("/srv/galera", f"galeradb-{SLOT}")
 TABLES = DATA / "tables"
 # An operator creates this file to start the cluster without the absent members.
 FORCE = DATA / "start-alone"

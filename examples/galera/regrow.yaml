@@ -1,7 +1,7 @@
 # MariaDB Galera on three nodes, and two Icinga masters that use it by its name. See docs/guide/databases.md.
-app: monitoring
-# icinga.conf has the names of the instances, which edition 2 would begin with the app's.
-edition: 1
+app: icinga
+# Both servers use the accounts and the folders of their Debian packages.
+sandbox: false
 environment:
   DB_PASSWORD: {secret: icinga-db}
 groups:
@@ -12,7 +12,7 @@ groups:
     watch: [member.py, my.cnf]
     user: mysql
     port: 3306
-    data: ["/srv/galera/${INSTANCE}"]
+    data: ["/srv/galera/galeradb-${SLOT}"]
     environment: {MEMBERS: "${members.galeradb}"}
     check:
       script: [sh, check.sh]

@@ -1,4 +1,3 @@
-edition: 2
 app: shop
 databases:
   db: postgres

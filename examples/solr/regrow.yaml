@@ -1,11 +1,11 @@
 # SolrCloud from a Bazel workspace, on the ensemble of examples/zookeeper. Deploy that first, then run `regrow deploy` here.
-# The pinned Bazel is for Linux on x86-64. Other groups reach Solr at ${service.solr}.
+# The pinned Bazel is for Linux on x86-64. Other apps reach Solr at ${service.solr}.
 # Each node needs Java 11 to 23, procps, and a user solr. Solr has no login by default, so use the private network.
 #
 # It has not been run with Solr itself. Its test builds and runs this workspace with an archive of BusyBox's web server.
-app: search
-# In edition 1, the names zk and solr are the same for all apps.
-edition: 1
+app: solr
+sandbox: false
+external: [zk]
 tools:
   bazel:
     url: https://github.com/bazelbuild/bazel/releases/download/7.7.1/bazel-7.7.1-linux-x86_64

@@ -1,8 +1,7 @@
 # A ZooKeeper ensemble on three nodes. Each needs Debian's package `zookeeper`, and an agent that runs as root.
-# Other groups reach it at ${service.zk}.
-app: zookeeper
-# In edition 1, that name is the same for all apps.
-edition: 1
+# Other apps reach it at ${service.zk}, with `external: [zk]`.
+app: zk
+sandbox: false
 groups:
   zk:
     size: 3

@@ -496,8 +496,8 @@ fn gossip_keys_are_read_again() {
     let new = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=";
     cluster.write("data/keys/staged", &format!("{new}\n{old}"));
     std::fs::rename(cluster.path("data/keys/staged"), cluster.path("data/keys/gossip.key")).expect("renamed");
-    cluster.until_shown(&["gossip", "keys", "list"], &format!("{new}  on 1 of 1 members, primary on 1"));
-    assert!(cluster.ok(&["gossip", "keys", "list"]).contains(old.trim()), "the one before still opens");
+    cluster.until_shown(&["serf", "gossip", "keys", "list"], &format!("{new}  on 1 of 1 members, primary on 1"));
+    assert!(cluster.ok(&["serf", "gossip", "keys", "list"]).contains(old.trim()), "the one before still opens");
 }
 
 /// The examples of the guide.

@@ -1,5 +1,5 @@
 //! Who may do what at an agent without keys: root and the user who runs it everything, without a token; another user of the
-//! machine, on every listener and every route, a look at the status and the use of keys that are not Regrow's own.
+//! machine, on every listener and every route, a look at the status.
 
 use crate::support::{Cluster, until};
 use regrow_testing::needs;
@@ -136,11 +136,28 @@ fn tokens_count_once_there_are_keys() {
     assert!(made.status.success() && said.contains("no keys") && said.contains("regrow init"), "{said}");
 }
 
-/// etcd 3 by gRPC and by JSON, etcd 2 on both ports: keys of their own, and nothing of Regrow's own, also not among others.
+#[test]
+fn the_store_is_closed_by_default() {
+    needs!(Root, "curl", "etcdctl");
+    let agent = Agent::start(&[]);
+    agent.cluster.ok(&["kv", "put", "/app/a", "hunter5"]);
+    for words in [&["get", "/app/a"][..], &["put", "/app/a", "changed"], &["lease", "grant", "60"]] {
+        assert!(agent.etcdctl(NOBODY, words).contains("permission denied"), "{words:?}");
+    }
+    for (listener, path) in [("etcd", "/v2/keys/app/a"), ("etcd-legacy", "/v2/keys/app/a"), ("http", "/v1/kv/app/a")] {
+        for words in [&[][..], &["-X", "PUT", "-d", "value=changed"]] {
+            let (status, said) = agent.curl(NOBODY, listener, path, words);
+            assert!(["401", "403"].contains(&status.as_str()) && !said.contains("hunter5"), "{path}: {status} {said}");
+        }
+    }
+    assert_eq!(agent.cluster.ok(&["kv", "get", "/app/a"]).trim(), "hunter5");
+}
+
+/// With `--local-users keys`, by etcd 3's gRPC and JSON, and etcd 2 on both ports: keys of their own, and nothing of Regrow's own, also not among others.
 #[test]
 fn etcd() {
     needs!(Root, "curl", "etcdctl");
-    let agent = Agent::start(&[]);
+    let agent = Agent::start(&["--local-users", "keys"]);
     assert_eq!(agent.etcdctl(NOBODY, &["put", "/app/a", "1"]), "OK\n");
     let all = agent.etcdctl(NOBODY, &["get", "", "--prefix"]);
     assert!(all.contains("/app/a\n1\n") && !all.contains("/regrow/") && !all.contains("hunter3"), "{all}");

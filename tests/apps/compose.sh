@@ -75,7 +75,7 @@ is pass-of-staging get staging.localhost/db.txt
 
 echo "--- a removed copy leaves its volume, and the app's images"
 has staging docker network ls
-regrow deploy rm staging-shop --yes
+regrow app rm staging-shop --yes
 soon lacks staging docker ps --all
 touch -c -d '-1 minute' n1-apps/staging-shop/releases/*.json
 soon lacks staging docker network ls

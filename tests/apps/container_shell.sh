@@ -21,6 +21,7 @@ echo 1 >shop/version
 printf 'FROM scratch\nCOPY . /\nVOLUME /cache\nCMD ["httpd", "-f", "-p", "3000"]\n' >shop/Dockerfile
 cat >shop/regrow.yaml <<'END'
 app: shop
+external: [a, b]
 environment: {URL: "db://${secret.key}@db", KEY_FILE: {secret: key, as_file: true}}
 groups:
   web: {provider: docker, image: ., user: nobody, init: true, port: 3000, host_port: 3000, check: /version, networks: [a, b]}
@@ -34,12 +35,12 @@ echo hunter2oftheshop | regrow secret set key
 regrow deploy -C shop
 containers() { echo "$(docker ps -aq | wc -l) $(docker volume ls -q | wc -l)"; }
 
-check_shell regrow shell web
-check_shell regrow shell --in web-0
-is web-0 regrow shell --in web-0 -- cat /etc/hostname
+check_shell regrow shell shop-web
+check_shell regrow shell --in shop-web-0
+is shop-web-0 regrow shell --in shop-web-0 -- cat /etc/hostname
 soon is '1 1' containers
 
-start 1 shell regrow shell web -- sleep 7000004
+start 1 shell regrow shell shop-web -- sleep 7000004
 soon is 1 sleepers 7000004
 stop KILL n1
 exits 255 wait "$(<shell.pid)"

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Edition 2 with Docker: an image's HEALTHCHECK counts, and the values of a Compose file belong to its release.
+# An image's HEALTHCHECK counts, and the values of a Compose file belong to its release.
 # shellcheck source=tests/delivery/lib.sh
 . "$REPOSITORY/tests/delivery/lib.sh"
 
@@ -9,7 +9,7 @@ mount -t tmpfs none /var/lib/docker
 start 1 docker dockerd
 soon docker version
 export REGROW_DATA=$PWD/n1
-agent 1 --master-key master.key --edition 2
+agent 1 --master-key master.key
 page() { curl -fsSk "https://$1.localhost" | xargs; }
 
 cp /bin/busybox shop/bin
@@ -80,16 +80,16 @@ END
     regrow deploy -C "$1" "${@:4}"
 }
 
-echo "--- an app from edition 1 is removed, and its first return fails"
+echo "--- an app is removed, and its first return fails"
 echo KEY=opens-the-notes >notes.env
-notes notes pages true --edition 1 --env-file notes.env
-notes notes pages true --edition 2 --yes
+notes notes pages true --sandbox=false --env-file notes.env
+notes notes pages true --sandbox
 regrow app rm notes --yes
 has 'rolled back' exits 1 notes notes pages false
 regrow app rm notes --yes
 notes notes pages true
-# It has started in edition 1, in its sandbox, and after its return.
-is 3 docker run --rm -v pages:/notes box busybox grep -c KEY=opens-the-notes /notes/starts
+# It has started without a sandbox, in one, and after its return.
+is 3 docker run --rm -v notes-pages:/notes box busybox grep -c KEY=opens-the-notes /notes/starts
 
 echo "--- two apps do not get one volume"
 notes desk api-data true

@@ -6,6 +6,7 @@
 own_node 1
 cat >shop/regrow.yaml <<'END'
 app: shop
+sandbox: false
 environment: {URL: "pg://shop:${secret.db}@db", GREETING: hello}
 release: {in: web, command: [sh, -c, 'echo "$$URL" >>data/migrated']}
 groups:
@@ -28,18 +29,18 @@ touch shop/.env.staging
 has '.env.staging is shipped.*it is empty' exits 2 deploy --env-file /dev/null
 has 'Line 1 uses a variable' exits 2 deploy --env-file shop/prod.env
 sed -i "s/\"/'/g" shop/prod.env
-has 'Would set the secrets: shop-greeting, shop-key' deploy --env-file shop/prod.env --dry-run
-lacks shop-key regrow secret ls
+has 'would change' deploy --env-file shop/prod.env --dry-run
+lacks shop-key regrow kv ls /regrow/secrets/
 has 'Skipped PORT' deploy --env-file shop/prod.env
 regrow proxy ca >roots.pem
 is 'hello key of $production false ' get https://shop.test
-has 'pg://shop:\*\*\*@db \*\*\*' regrow job run dump
+has 'pg://shop:\*\*\*@db \*\*\*' regrow job run shop-dump
 is 'pg://shop:p%40ss%2Dof%2Dproduction@db key of $production' get https://shop.test/job
 exits 1 grep -r 'key of' n1/uploads n1.log
 lacks 'key of' all_events
 lacks 'key of' regrow deploy ls shop
 rm shop/prod.env
-before=$(group_pids web)
+before=$(group_pids shop-web)
 
 echo "--- a refused copy changes nothing"
 echo 'KEY=key-of-staging' >shop/.env
@@ -49,24 +50,24 @@ echo 'copies: {staging: {environment: {GREETING: hi}, groups: {web: {port: 8002}
 has 'regrow secret set staging-db' exits 3 staging --domain staging.test --env-file shop/.env
 echo other | regrow secret set staging-db
 has 'are both for shop.test' exits 3 staging --domain shop.test --env-file shop/.env
-lacks staging-shop regrow secret ls
+lacks staging-shop regrow kv ls /regrow/secrets/
 lacks staging-shop regrow deploy ls
 
 echo "--- the copy, and a release that keeps its domain and variables"
 [ "$(staging --domain staging.test --env-file shop/.env)" = https://staging.test ]
 is 'hi key-of-staging  staging.test' get https://staging.test
 is 'pg://shop:other@db' get https://staging.test/migrated
-has '@db \*\*\* staging' regrow job run staging-dump
+has '@db \*\*\* staging' regrow job run staging-shop-dump
 sed -i 's/GREETING: hi/&gh/' shop/regrow.yaml
 [ "$(staging)" = https://staging.test ]
 is 'high key-of-staging  staging.test' get https://staging.test
-regrow deploy back staging-shop --wait 1m
+regrow rollback --app staging-shop
 soon is 'hi key-of-staging  staging.test' get https://staging.test
 mkdir staging-shop
 echo 'worker: sleep 600' >staging-shop/Procfile
 has 'is another app' exits 3 regrow deploy -C staging-shop
 
-regrow deploy rm staging-shop --yes
+regrow app rm staging-shop --yes
 soon is 1 count 1 busybox
-is "$before" group_pids web
+is "$before" group_pids shop-web
 is 'pg://shop:p%40ss%2Dof%2Dproduction@db' get https://shop.test/migrated

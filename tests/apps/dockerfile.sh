@@ -31,7 +31,7 @@ regrow deploy -C shop
 is two get /
 exits 1 grep -r stays-at-home n1/uploads
 soon docker rmi "$first"
-regrow deploy back --wait 1m
+regrow rollback --app shop
 is one get /
 
 docker tag "$first" box

@@ -4,7 +4,7 @@
 # shellcheck source=tests/workers/lib.sh disable=SC2119
 . "$REPOSITORY/tests/workers/lib.sh"
 
-REGROW_EDITION=2 own_node 1
+own_node 1
 own_node 2
 worker 3
 apps=(shop blog staging-shop staging-blog)

@@ -9,6 +9,7 @@ mount -t tmpfs -o size=140M none n3/uploads
 for host in 1 2 3; do own_node $host; done
 cat >shop/regrow.yaml <<END
 app: shop
+sandbox: false
 environment: {TOP: "$PWD", KEY: {secret: key}}
 release: [sh, release.sh]
 groups:
@@ -38,7 +39,7 @@ echo first-key | regrow secret set key
 version 1
 deploy
 is '6 1' versions
-before=$(group_pids web)
+before=$(group_pids shop-web)
 has 'is unchanged' deploy
 
 version 2
@@ -49,7 +50,7 @@ head -c 20M /dev/urandom >shop/large
 has 'node/n3: .*free some space' exits 1 deploy
 has 'node/n3 cannot take the files.*free some space' exits 3 deploy --data n3
 rm shop/large
-is "$before" group_pids web
+is "$before" group_pids shop-web
 
 # The command and all agents are killed, and the release command ends while they are away.
 hold 3
@@ -84,7 +85,7 @@ for blob in n1/uploads/shop/blobs/*; do echo rot >>"$blob"; done
 own_node 4
 soon is '6 5' versions
 chmod go+w files4/shop
-has 'regrow node drain n4' exits 1 regrow deploy back --wait 1m
+has 'regrow node drain n4' exits 1 regrow rollback --app shop
 chmod go-w files4/shop
-regrow deploy back --wait 1m
+regrow rollback --app shop
 is '6 4' versions

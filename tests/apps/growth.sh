@@ -26,7 +26,7 @@ releases() { # APP FIRST LAST
         regrow deploy -C "$1"
         if ((number % 20 == 0)); then
             regrow deploy -C "$1" --as "copy$number"
-            regrow deploy rm "copy$number-$1" --yes
+            regrow app rm "copy$number-$1" --yes
         fi
     done >"$1.log" 2>&1
 }
@@ -64,5 +64,5 @@ paste after-200 after-1000 | awk '{printf "%s %s: %.2f times\n", $1, $2, $6 / $3
 
 echo "--- the history is whole, and goes with its app"
 is 100 jq '.commits | length' <(regrow deploy ls shop --json)
-regrow deploy rm shop --yes
+regrow app rm shop --yes
 soon lacks '/(commit|release|checkout)/(shop|copy)|/service/copy' regrow kv ls /regrow/observed/

@@ -1,5 +1,5 @@
 #!/bin/bash
-# The everyday commands on an app of edition 1 whose last release was rolled back, whose worker crashes, or whose spec is broken.
+# The everyday commands on an app whose last release was rolled back, whose worker crashes, or whose spec is broken.
 # shellcheck source=tests/apps/lib.sh
 . "$REPOSITORY/tests/apps/lib.sh"
 
@@ -12,7 +12,7 @@ END
 shop() { (cd shop && regrow "$@"); }
 
 echo SIZE=1 >first.env
-deploy --env-file first.env
+deploy --sandbox=false --env-file first.env
 
 echo "--- a worker that crashes holds up neither a new domain nor its own stop"
 touch www/crash

@@ -9,6 +9,8 @@ mkdir -p work/modules/{1..30}
 touch work/modules/{1..30}/{1..100}.js
 cat >work/regrow.yaml <<'END'
 cluster: prod
+app: shop
+sandbox: false
 groups:
   web: {command: [busybox, httpd, -f, -p, '${PORT}'], drain: 0s, check: {tcp: true}}
 END

@@ -7,6 +7,7 @@
 for host in 1 2 3; do own_node $host; done
 cat >shop/regrow.yaml <<END
 app: shop
+sandbox: false
 environment: {TOP: "$PWD"}
 build: [sh, wait.sh, build]
 release: [sh, -c, 'cat version >>"\$\$TOP/runs"; sh wait.sh release']
@@ -26,12 +27,12 @@ END
 cat >shop/serve.sh <<'END'
 if [ ! -e broken ]; then
     if [ -e "$TOP/has-failed" ]; then sh wait.sh rollback; fi
-    if [ "$INSTANCE" = web-1 ] && [ "$(cat version)" = "$(cat "$TOP/shop/version")" ]; then sh wait.sh rollout; fi
-elif [ "$GROUP" = api ]; then
+    if [ "$INSTANCE" = shop-web-1 ] && [ "$(cat version)" = "$(cat "$TOP/shop/version")" ]; then sh wait.sh rollout; fi
+elif [ "$GROUP" = shop-api ]; then
     until [ -e "$TOP/web-has-changed" ]; do sleep 0.1; done
     touch "$TOP/has-failed"
     exit 1
-elif [ "$INSTANCE" = web-1 ]; then
+elif [ "$INSTANCE" = shop-web-1 ]; then
     touch "$TOP/web-has-changed"
 fi
 exec busybox httpd -f -p "$ADDRESS:$PORT"

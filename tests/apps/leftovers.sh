@@ -8,6 +8,7 @@ own_node 2
 worker 3
 cat >shop/regrow.yaml <<'END'
 app: shop
+sandbox: false
 groups:
   web: {command: [busybox, httpd, -f, -p, '${PORT}'], drain: 0s, check: {tcp: true}, placement: {nodes: [n3]}}
   db:
@@ -32,7 +33,7 @@ ln -s "$PWD/other-disk" "$(echo files3/shop/releases/*/)media"
 start 1 job env -C files1/shop/releases/*/ sleep 600
 
 stop TERM n2
-regrow deploy rm shop --yes
+regrow app rm shop --yes
 soon is 1 count 3 busybox
 soon is 1 count 1 busybox
 # Files that were just used stay for half a minute.
@@ -49,14 +50,14 @@ is 'files1 files2 files3 n1 n2 n3' copies_of code-of-the-copy
 is row cat files1/shop/shared/data/rows
 is photo cat files3/shop/saved/*/upload
 is logo cat other-disk/logo
-has shop-password regrow secret ls
+has shop-password regrow kv ls /regrow/secrets/
 
 echo "--- the store forgets its services"
 stop TERM n2
 stop TERM n1
 own_node 1
-soon lacks /service/web regrow kv ls /regrow/observed/
-has /service/staging-web regrow kv ls /regrow/observed/
+soon lacks /service/shop-web regrow kv ls /regrow/observed/
+has /service/staging-shop-web regrow kv ls /regrow/observed/
 
 echo "--- a node that starts with an empty store, weeks later, keeps its uploads"
 stop TERM n1

@@ -59,7 +59,7 @@ fn deployed_means_that_the_site_works() {
 }
 
 #[test]
-fn containers_follow_the_second_edition() {
+fn containers_must_work_and_their_values_belong_to_a_release() {
     needs!(SCRIPT, DOCKER, "busybox", "haproxy");
     run("apps/containers.sh", 1, &[], &[]);
 }

@@ -1,5 +1,5 @@
 #!/bin/bash
-# The tutorial's app in edition 1, with a PostgreSQL of its own, on three nodes. From the first response on, no release loses a request
+# The tutorial's app, with a PostgreSQL of its own, on three nodes. From the first response on, no release loses a request
 # or restarts the database, whether it works or not. Host 4 has the clients.
 # shellcheck source=tests/apps/lib.sh disable=SC2119
 . "$REPOSITORY/tests/apps/lib.sh"
@@ -25,10 +25,10 @@ regrow apply
 openssl rand -hex 16 | regrow secret set shop-db
 deploy
 all_say '0 orders shipped'
-database=$(group_pids db)
+database=$(group_pids shop-db)
 start_load 4 load https://shop.example.com
 has '\[X\] 0001_initial' env -C shop regrow shell web -- python manage.py showmigrations
-has '0 orders in all' regrow job run report
+has '0 orders in all' regrow job run shop-report
 
 echo '--- a release with a migration'
 migration 0002_gift 0001_initial 'insert into shop_order (is_shipped) values (true), (true)'
@@ -45,14 +45,14 @@ all_say '2 orders sent'
 echo '--- a worker that crashes'
 rm shop/shop/migrations/0003_wrong.py
 echo 'import os, time; time.sleep(5); raise RuntimeError(os.environ["DATABASE_URL"])' >shop/shop/worker.py
-has 'was rolled back: group/worker: .*RuntimeError: postgres://shop:\*\*\*@' exits 1 deploy
+has 'was rolled back: group/shop-worker: .*RuntimeError: postgres://shop:\*\*\*@' exits 1 deploy
 all_say '2 orders sent'
 
 echo '--- a rollback'
-env -C shop regrow deploy back --wait 2m
+env -C shop regrow rollback
 all_say '2 orders shipped'
 # The worker has rolled back too, and ships a new order.
 get https://shop.example.com -X POST
 soon is '3 orders shipped' get https://shop.example.com
 end_load load
-is "$database" group_pids db
+is "$database" group_pids shop-db

@@ -1,10 +1,10 @@
 #!/bin/bash
-# A Node app with only a Procfile, on a cluster that has no spec of its own.
+# A Node app with only a Procfile and no sandbox, on a cluster that has no spec of its own.
 # shellcheck source=tests/apps/lib.sh disable=SC2016
 . "$REPOSITORY/tests/apps/lib.sh"
 
 own_node 1
-has 'there is no regrow.yaml, Procfile, Dockerfile or compose.yaml' exits 2 deploy
+has 'there is no regrow.yaml, Procfile, Dockerfile or compose.yaml' exits 2 deploy --build local
 mkdir shop/{greeting,.git,logs}
 echo '{"name": "greeting", "version": "1.0.0"}' >shop/greeting/package.json
 echo 'module.exports = "one"' >shop/greeting/index.js
@@ -16,8 +16,8 @@ echo '!large.bin' >shop/.regrowignore
 head -c 2M /dev/urandom >shop/large.bin
 echo '# stays-at-home' | tee shop/{.env,.npmrc,.git/config,logs/today,other.bin}
 
-has 'domain: \["shop.test"\]' deploy --domain shop.test --print
-[ "$(deploy --domain shop.test)" = https://shop.test ]
+has 'domain: \["shop.test"\]' deploy --sandbox=false --domain shop.test --print
+[ "$(deploy --sandbox=false --domain shop.test)" = https://shop.test ]
 regrow proxy ca >roots.pem
 is one get https://shop.test
 exits 1 grep -r stays-at-home files1 n1/uploads
@@ -34,15 +34,15 @@ has '^\[[0-9]+\]$' group_pids shop-web
 is 2 stat -c %h "$(find files1 -name large.bin -print -quit)"
 has 'deployed .* second' regrow deploy ls
 
-has 'write them after it' exits 2 regrow deploy --dry-run back
+has 'write them after it' exits 2 regrow deploy --dry-run retry
 mkdir blog
 echo 'worker: sleep 600' >blog/Procfile
-has 'no deploy `blog`' exits 4 env -C blog regrow deploy back
+has 'no deploy `blog`' exits 4 env -C blog regrow deploy retry
 has 'would remove all groups' exits 1 regrow deploy -C blog --name shop
 echo 'release: false' >>blog/Procfile
 exits 1 regrow deploy -C blog
 regrow apply --wait 1m
-env -C shop regrow deploy back --wait 1m
+env -C shop regrow rollback
 is one get https://shop.test
 is 'production production' xargs -a releases
 
@@ -60,6 +60,6 @@ exits 3 as --role operator --kind deploy
 has 'secret' exits 3 as --role operator
 has 'would change' as --role operator --secret db --kind cluster
 
-has 'add --yes' exits 2 regrow deploy rm shop </dev/null
-regrow deploy rm shop --yes
+has 'add --yes' exits 2 regrow app rm shop </dev/null
+regrow app rm shop --yes
 soon is 0 count 1 node

@@ -37,7 +37,7 @@ refused 'it would lose its domain one.test' two/api --domain two.test
 commit two
 echo DB=database-of-two >two.env
 refused 'this repository has none of its commits' two/api --env-file two.env
-lacks 'Would set' accepted one/api --env-file one.env
+has 'would change nothing' accepted one/api --env-file one.env
 refused 'it comes from the repository team/one' from-template/api --name api
 site one/admin/api
 refused 'it comes from ./api/ of this repository' one/admin/api
@@ -76,5 +76,9 @@ cp -r my_blog My.Blog
 refused 'its folder has another name' My.Blog
 
 echo "--- the prefix of a copy does not lead to the secrets of an app"
-echo '{app: shop, groups: {front: {command: [sleep, "600"], environment: {DB: {secret: db}}}}}' >shop/regrow.yaml
-has 'secret `api-db` belongs to deploy/api' exits 3 deploy --as api
+mkdir mail
+echo of-mail | regrow secret set mail-db
+echo '{app: mail, groups: {front: {command: [sleep, "600"], environment: {DB: {secret: mail-db}}}}}' >mail/regrow.yaml
+regrow deploy -C mail
+sed 's/app: mail/app: shop/; s/mail-db/db/' mail/regrow.yaml >shop/regrow.yaml
+has 'secret `mail-db` belongs to deploy/mail' exits 3 deploy --as mail

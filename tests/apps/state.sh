@@ -9,7 +9,7 @@ start 1 docker dockerd
 export REGROW_DATA=$PWD/n1
 soon docker version
 agent 1
-plan() { regrow deploy --dry-run -C "$@"; }
+plan() { regrow deploy --dry-run --build local -C "$@"; }
 
 echo 'web: python3 app.py' >blog/Procfile
 lacks 'warning|has data' plan blog
@@ -22,14 +22,14 @@ printf 'store\nuploads\n' >blog/.gitignore
 has 'SQLite file store.*the folder uploads' plan blog
 echo '{app: blog, groups: {web: {command: [python3, app.py], data: [uploads]}}}' >blog/regrow.yaml
 lacks warning plan blog
-has 'one copy does not survive the loss of its machine' plan blog
+has 'backed up every hour' plan blog
 
 echo "--- the volume of a base image"
 cp /bin/busybox base
 printf 'FROM scratch\nCOPY busybox /\nVOLUME /data /tmp\n' >base/Dockerfile
 docker build --tag base base
 printf 'FROM base\nEXPOSE 80\nCMD ["/busybox", "httpd", "-f"]\n' >notes/Dockerfile
-regrow deploy -C notes 2>said
+regrow deploy -C notes --build local 2>said
 has 'group/notes-web has its own volume /data.*notes-web-data:/data' cat said
 lacks 'volume /tmp' cat said
 echo 'services: {web: {image: base, scale: 2}}' >blog/compose.yaml
@@ -44,7 +44,7 @@ cat >bin/docker <<END
 exec $(command -v docker) "\$@"
 END
 chmod +x bin/docker
-PATH=$PWD/bin:$PATH has 'is unchanged' regrow deploy -C notes
+PATH=$PWD/bin:$PATH has 'is unchanged' regrow deploy -C notes --build local
 echo 'ENV MODE=other' >>notes/Dockerfile
 has 'image: ' plan notes
 

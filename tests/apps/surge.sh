@@ -1,5 +1,5 @@
 #!/bin/bash
-# In edition 2, a site of three has a fourth instance during an update. No request fails, also in a rollback, and three remain.
+# A site of three has a fourth instance during an update. No request fails, also in a rollback, and three remain.
 # shellcheck source=tests/apps/lib.sh disable=SC2119
 . "$REPOSITORY/tests/apps/lib.sh"
 
@@ -7,7 +7,6 @@ own_node 1
 cp "$REPOSITORY/tests/apps/server.pl" shop
 echo one >shop/version
 cat >shop/regrow.yaml <<'END'
-edition: 2
 app: shop
 groups:
   web: {command: [perl, server.pl], size: 3, check: /, domain: shop.test}

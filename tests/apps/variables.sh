@@ -2,7 +2,6 @@
 # The variables of an app with a Procfile: from a file, from commands, through a failed first release, and after its removal.
 # shellcheck source=tests/apps/lib.sh disable=SC2016
 . "$REPOSITORY/tests/apps/lib.sh"
-export REGROW_EDITION=2
 unset USER
 
 own_node 1

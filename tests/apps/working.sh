@@ -8,7 +8,6 @@ cp "$REPOSITORY/tests/apps/server.pl" shop
 echo one >shop/version
 # The reason of a failing check is updated after 3.2, 6.4 and 12.8 s. On a busy machine, only the last comes after the start.
 cat >shop/regrow.yaml <<'END'
-edition: 2
 app: shop
 groups:
   web: {command: [perl, server.pl], domain: shop.test, drain: 0s, update: {health_within: 16s}}

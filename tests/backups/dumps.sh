@@ -11,7 +11,7 @@ start 1 docker dockerd
 soon docker version
 postgres_image postgres:18
 mariadb_image mariadb:10
-export REGROW_DATA=$PWD/n1 REGROW_EDITION=2
+export REGROW_DATA=$PWD/n1
 agent 1 --master-key master.key
 echo 'create table accounts as select generate_series(1, 2) as id, 0 as balance' >shop/schema.sql
 cat >shop/compose.yaml <<'END'

@@ -1,8 +1,7 @@
 #!/bin/bash
-# An app of edition 2 with a SQLite database and uploads. It writes a row every 50 ms, and notes each one that is committed.
+# An app with a SQLite database and uploads. It writes a row every 50 ms, and notes each one that is committed.
 # shellcheck source=tests/workers/lib.sh
 . "$REPOSITORY/tests/workers/lib.sh"
-export REGROW_EDITION=2
 
 write_app() { # FOLDER [GROUP'S KEYS]
     mkdir -p "$1"

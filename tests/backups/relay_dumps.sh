@@ -4,7 +4,7 @@
 . "$REPOSITORY/tests/network/lib.sh"
 # shellcheck source=tests/backups/images.sh
 . "$REPOSITORY/tests/backups/images.sh"
-export REGROW_EDITION=2 DOCKER_HOST
+export DOCKER_HOST
 DOCKER_HOST=$(socket 1)
 
 mkdir nas

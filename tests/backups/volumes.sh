@@ -7,7 +7,7 @@ mkdir -p /var/lib/docker shop/bin n1/data-backups
 for folder in /dev/shm /var/lib/docker n1/data-backups; do mount -t tmpfs none $folder; done
 start 1 docker dockerd
 soon docker version
-export REGROW_DATA=$PWD/n1 REGROW_EDITION=2
+export REGROW_DATA=$PWD/n1
 agent 1 --master-key master.key
 backup() { regrow backup --app shop "$@"; }
 cp /bin/busybox shop/bin

@@ -1,6 +1,5 @@
 #!/bin/bash
-# Writes and visits apps of edition 2.
-export REGROW_EDITION=2
+# Writes and visits apps.
 
 write() { # FILE TEXT
     mkdir -p "$(dirname "$1")"

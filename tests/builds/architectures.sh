@@ -13,7 +13,7 @@ commit() { # LINE of the build
     git -C shop -c user.name=ops -c user.email=ops@example.com commit -qm change
 }
 git init -qb main shop
-write shop/regrow.yaml '{app: shop, edition: 2, build: [sh, -e, build.sh], groups: {web: {command: [sleep, "999"], placement: {per_node: 1}}}}'
+write shop/regrow.yaml '{app: shop, build: [sh, -e, build.sh], groups: {web: {command: [sleep, "999"], placement: {per_node: 1}}}}'
 commit '{ cat /bin/true; echo; uname -m; } >program; echo "$(uname -m) $(whoami) $STAGE" >page'
 write regrow.yaml "{cluster: prod, deploy: {shop: {git: $PWD/shop, build: true, folder: $PWD/n1-apps/shop, healthy_for: 1s, environment: {STAGE: live}}}}"
 regrow apply
@@ -31,7 +31,7 @@ has 'node/n2, which builds for.*exit code 7.*no-such-wheel' exits '1|3' regrow d
 # The build of a preview cannot leave the sandbox.
 sed -i "s|build: true,|& interval: 1s, previews: {branches: 'try/*'},|" regrow.yaml
 git -C shop checkout -qb try/local
-sed -i 's/edition: 2,/& builder: {place: local},/' shop/regrow.yaml
+sed -i 's/app: shop,/& builder: {place: local},/' shop/regrow.yaml
 commit 'echo "built by $(whoami)"; exit 1'
 git -C shop checkout -qb try/image
 rm shop/regrow.yaml

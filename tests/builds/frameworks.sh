@@ -8,7 +8,7 @@ static_site() {
     write site/docs/index.html docs
     write site/.private secret
     write site/.well-known/security.txt contact
-    REGROW_EDITION='' publish site
+    publish site
     has Home visit site/deep/link
     is docs visit site/docs -L
     is contact visit site/.well-known/security.txt

@@ -93,7 +93,7 @@ fn a_new_leader_edits_the_message_of_the_old_one_and_reports_a_lost_node() {
         "--join",
         &gossip,
     ]);
-    second.until_shown(&["members"], "n1");
+    second.until_shown(&["serf", "members"], "n1");
     first.run(&["job", "run", "backup"]);
     slack.until_posted("job/backup has failed");
     first.kill_agent();

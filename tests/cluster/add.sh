@@ -51,7 +51,7 @@ mkdir app
 cat >app/regrow.yaml <<'END'
 cluster: shop
 groups:
-  web: {command: [sh, -c, 'echo "$PASSWORD" >/srv/seen; exec sleep 600'], environment: {PASSWORD: {secret: password}}, size: 2}
+  web: {command: [sh, -c, 'echo "$PASSWORD" >/srv/seen; exec sleep 600'], user: root, environment: {PASSWORD: {secret: password}}, size: 2}
 END
 soon regrow apply app
 soon is $'hunter2\nhunter2' cat m{3,4}/srv/seen
@@ -62,7 +62,6 @@ has 'n2 .* joins.*has 3 nodes, and survives' "${add[@]}"
 
 echo "--- a worker"
 boot 5
-is 2 regrow kv get /regrow/desired/edition
 has 'has a cluster already' exits 3 regrow cluster create root@10.77.0.5
 has 'n5 .* joins as a worker.*has 3 control nodes and 1 worker' regrow node add root@10.77.0.5
 has 'n5 has the other role' exits 3 regrow node add root@10.77.0.5 --role control

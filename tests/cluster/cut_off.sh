@@ -3,6 +3,7 @@
 # node starts it. That also holds when its agent is killed.
 # shellcheck source=tests/cluster/lib.sh
 . "$REPOSITORY/tests/cluster/lib.sh"
+let_groups_write
 
 for host in 1 2; do keys $host; node $host; done
 # The lock is lost only when its holder ends, so a second instance would fail to get it.

@@ -4,7 +4,7 @@
 . "$REPOSITORY/tests/cluster/lib.sh"
 
 for host in 1 2 3; do keys $host; node $host --event-handler "user:deploy=touch $PWD/handled-$host"; done
-soon has 'n2[^\n]*alive.*n3.*alive' regrow members
+soon has 'n2[^\n]*alive.*n3.*alive' regrow serf members
 old=$(<n1/keys/gossip.key)
 stop TERM n3
 
@@ -22,11 +22,11 @@ is "$old" cat n2/keys/gossip.key
 exits 1 grep -F "$(<n1/keys/gossip.key)" ./*.log
 lacks -F "$(<n1/keys/gossip.key)" regrow kv get /regrow/access/gossip-rotations
 
-soon has 'n2 +[0-9.:]+ +left' regrow members
-soon has 'n3 +[0-9.:]+ +alive' regrow members
-at 2 event deploy from-n2
+soon has 'n2 +[0-9.:]+ +left' regrow serf members
+soon has 'n3 +[0-9.:]+ +alive' regrow serf members
+at 2 serf event deploy from-n2
 soon test -e handled-2
-at 3 event other
+at 3 serf event other
 exits 1 test -e handled-1
-at 3 event deploy from-n3
+at 3 serf event deploy from-n3
 soon test -e handled-1

@@ -12,11 +12,12 @@ has_failed() { has '"failed"' regrow kv get "/regrow/observed/member/n$1"; }
 start 1 etcd etcd --data-dir etcd --listen-client-urls $STORE --advertise-client-urls $STORE
 for host in 3 2 4; do node $host --insecure; done
 agent 5 --insecure --address 10.77.0.5 --http 0.0.0.0:8500 --control http://10.77.0.2:8500
+cp "$REPOSITORY/examples/web/server.py" .
 cat >regrow.yaml <<END
 cluster: shop
 governor: {freeze: {share: 0.8}}
 groups:
-  web: {command: [python3, $REPOSITORY/examples/web/server.py], size: 4, check: /}
+  web: {command: [python3, server.py], size: 4, check: /}
 END
 regrow apply
 soon is 'n2 n3 n4 n5' places

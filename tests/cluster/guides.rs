@@ -88,7 +88,7 @@ impl Machines {
         let mut shell = self.shells.remove(&host).expect("it was on");
         shell.process.wait().expect("it has ended");
         let other = *self.shells.keys().find(|other| **other != host).expect("another machine");
-        let failed = format!("regrow members --status failed | grep -c '^n{host} '");
+        let failed = format!("regrow serf members --status failed | grep -c '^n{host} '");
         until("its failure is noticed", || self.shell(other).run(&failed).starts_with('1').then_some(()));
     }
 

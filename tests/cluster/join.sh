@@ -100,7 +100,7 @@ soon cmp n1/keys/ca.key n4/keys/ca.key
 for token in planted-join many; do has 'token was revoked' exits 3 set_up 3 join $token; done
 regrow node token | set_up 3 join
 run 3
-soon has 'n3 +[0-9.:]+ +alive' regrow members
+soon has 'n3 +[0-9.:]+ +alive' regrow serf members
 
 echo "--- all nodes are lost"
 soon at 2 token ls

@@ -105,9 +105,3 @@ fn only_a_silent_node_loses_its_lease_early() {
     needs!(SCRIPT, "etcd");
     run("cluster/failover.sh", 5, &[], &[]);
 }
-
-#[test]
-fn new_permissions_wait_for_a_confirmation() {
-    needs!(SCRIPT, "etcdctl", "slapd");
-    run("cluster/confirm.sh", 1, &[], &[]);
-}

@@ -1,6 +1,6 @@
 #!/bin/bash
-# `cluster create` and `node add` name all closed and taken ports at once, in both directions, before they change anything. Edition 1
-# only warns. When the ports are open, the same command finishes.
+# `cluster create` and `node add` name all closed and taken ports at once, in both directions, before they change anything.
+# When the ports are open, the same command finishes.
 # shellcheck source=tests/cluster/machines.sh
 . "$REPOSITORY/tests/cluster/machines.sh"
 
@@ -23,7 +23,7 @@ is 'regrow: ports between the nodes are closed; nothing was changed
   n3 (10.77.0.3) cannot be reached from n2 at 7947/udp' grep -A 2 '^regrow:' refusal
 has 'port 80 of n2 is taken.*port 443 of n3 cannot be reached.*nothing was changed.*0.5: port 8500 .* is taken' cat refusal
 is '' find m2 m3 -name '*regrow*'
-has 'Warning: ports between the nodes are closed.*2389/tcp' regrow node add root@10.77.0.{2,3} --dry-run
+has 'ports between the nodes are closed.*2389/tcp' exits 3 regrow node add root@10.77.0.{2,3} --dry-run
 lacks closed "${create[@]}" --no-port-check --dry-run
 
 for host in 2 3; do on $host iptables -F; done

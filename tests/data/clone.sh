@@ -2,6 +2,7 @@
 # An agent on a copy of a running node's data folder is refused, and starts nothing.
 # shellcheck source=tests/support/lib.sh
 . "$REPOSITORY/tests/support/lib.sh"
+let_groups_write
 
 member 1
 member 2

@@ -2,9 +2,7 @@
 # examples/galera on hosts 2 to 4 keeps every acknowledged row through a rolling update, the loss of a node, and the loss of all.
 # shellcheck source=tests/network/lib.sh disable=SC2016,SC2119
 . "$REPOSITORY/tests/network/lib.sh"
-# As on a cluster from `regrow cluster create`.
-export REGROW_EDITION=2
-trap '[ $? = 0 ] || { regrow status; regrow logs galeradb --tail 40; regrow logs icinga --tail 20; } || true' EXIT
+trap '[ $? = 0 ] || { regrow status; regrow logs icinga-galeradb --tail 40; regrow logs icinga --tail 20; } || true' EXIT
 
 patiently() { soon "$@" >/dev/null || soon "$@" >/dev/null || soon "$@"; }
 on_member() { mariadb --no-defaults -S "/srv/galera/galeradb-$1/socket" -Ne "$2"; }
@@ -12,7 +10,7 @@ sql() { timeout 20 mariadb --no-defaults -h "${database%:*}" -P "${database#*:}"
 has_more_rows() { [ "$(wc -l <acknowledged)" -gt "$1" ]; }
 writes_go_on() { soon has_more_rows $(($(wc -l <acknowledged) + 10)); }
 icinga_writes() { patiently is 1 sql "SELECT UNIX_TIMESTAMP(last_check) > $EPOCHSECONDS FROM icinga_hoststatus"; }
-founders() { regrow logs galeradb '"Starting the cluster"' --json | jq -r .instance | tac | xargs; }
+founders() { regrow logs icinga-galeradb '"Starting the cluster"' --json | jq -r .instance | tac | xargs; }
 
 is_whole() {
     sort acknowledged >expected
@@ -41,8 +39,8 @@ cp "$REPOSITORY"/examples/galera/* shop
 sed -i 's/{spread: node}/{spread: node, nodes: [n2, n3, n4]}/' shop/regrow.yaml
 echo '  client: {command: [sleep, "3600"], watch: [], environment: {DB: "${service.galeradb}"}, placement: {nodes: [n1]}}' >>shop/regrow.yaml
 sed -n '/secret set icinga-db/,/^regrow deploy/p' "$REPOSITORY/docs/guide/databases.md" | env -C shop timeout 240 bash -e
-database=$(regrow shell client -- printenv DB)
-MYSQL_PWD=$(regrow shell client -- printenv DB_PASSWORD)
+database=$(regrow shell icinga-client -- printenv DB)
+MYSQL_PWD=$(regrow shell icinga-client -- printenv DB_PASSWORD)
 export MYSQL_PWD
 
 sql 'CREATE TABLE orders (id int PRIMARY KEY)'
@@ -68,12 +66,12 @@ writes_go_on
 icinga_writes
 own_node "$lost"
 is_whole
-soon is galeradb-0 founders
+soon is icinga-galeradb-0 founders
 
 echo '--- all nodes are lost, and the one with old data returns first'
 # Such a file from an earlier day must not start a cluster.
 touch /srv/galera/galeradb-{0,1}/start-alone
-hosts=("$(node_of galeradb-0)" "$(node_of galeradb-1)" "$(node_of galeradb-2)")
+hosts=("$(node_of icinga-galeradb-0)" "$(node_of icinga-galeradb-1)" "$(node_of icinga-galeradb-2)")
 power_off "${hosts[0]}"
 writes_go_on
 for host in "${hosts[1]}" "${hosts[2]}" 1; do
@@ -81,20 +79,20 @@ for host in "${hosts[1]}" "${hosts[2]}" 1; do
 done
 for host in 1 "${hosts[0]}" "${hosts[1]}"; do own_node "$host"; done
 for slot in 0 1; do
-    soon has 'member 2 is absent' regrow logs "galeradb-$slot" --tail 1
+    soon has 'member 2 is absent' regrow logs "icinga-galeradb-$slot" --tail 1
     exits 1 on_member $slot 'SELECT 1'
 done
 soon has 'Waiting at position [0-9]+: member 2 is absent' regrow status
 touch /srv/galera/galeradb-0/start-alone
-soon has 'start-alone: member 1 has the newest data' regrow logs galeradb-0 --tail 1
+soon has 'start-alone: member 1 has the newest data' regrow logs icinga-galeradb-0 --tail 1
 own_node "${hosts[2]}"
 is_whole
-soon has '^galeradb-0 galeradb-[12]$' founders
+soon has '^icinga-galeradb-0 icinga-galeradb-[12]$' founders
 writes_go_on
 icinga_writes
 
 echo '--- the only donor is lost while a member has half a copy'
-regrow group scale galeradb 2 --wait 2m
+regrow group scale icinga-galeradb 2 --wait 2m
 touch /srv/slow
 on_member 0 SHUTDOWN
 soon has 1 on_member 1 "SHOW STATUS LIKE 'wsrep_cluster_size'"
@@ -105,15 +103,15 @@ own_node "${hosts[0]}"
 soon test -e /srv/galera/galeradb-1/copying
 power_off "${hosts[1]}"
 rm /srv/slow
-patiently has 'member 1 is absent' regrow logs galeradb-0 --tail 1
+patiently has 'member 1 is absent' regrow logs icinga-galeradb-0 --tail 1
 own_node "${hosts[1]}"
-regrow group scale galeradb 3
+regrow group scale icinga-galeradb 3
 is_whole
-soon has '^galeradb-0 galeradb-[12] galeradb-1$' founders
+soon has '^icinga-galeradb-0 icinga-galeradb-[12] icinga-galeradb-1$' founders
 
 echo '--- two nodes stay off, and an operator starts the third alone'
 for host in "${hosts[0]}" "${hosts[1]}"; do power_off "$host"; done
-patiently has 'member 0 is absent' regrow logs galeradb-2 --tail 1
+patiently has 'member 0 is absent' regrow logs icinga-galeradb-2 --tail 1
 touch /srv/galera/galeradb-2/start-alone
 writes_go_on
 echo "$(wc -l <acknowledged) rows were acknowledged"

@@ -8,6 +8,7 @@
 spec() { # DATA MIGRATION
     cat >shop/regrow.yaml <<END
 app: shop
+sandbox: false
 release: ["$2"]
 groups:
   web:
@@ -54,7 +55,7 @@ spec 'uploads, shop.db' true
 has 'would start without a file' exits 1 deploy
 is row cat "$first/shop.db"
 cp -p "$first/shop.db" $shared
-regrow group scale web 0 --wait 1m
+regrow group scale shop-web 0 --wait 1m
 # The worker must go on using the release, or it would delete the file.
 for _ in 1 2; do
     touch stopped
@@ -68,6 +69,7 @@ exits 1 deploy 2>refusal
 grep -om1 'cp -p .*' refusal | sed s/n1-apps/files2/g | bash -e
 is transaction cat $shared/shop.db-wal
 deploy
+regrow group scale shop-web 1
 soon is 'row late row' xargs -a $shared/shop.db
 
 echo "--- so must a file that has replaced its link"
@@ -77,7 +79,7 @@ touch shop/new-code
 has 'has replaced the link' exits 1 deploy
 
 echo "--- the data outlives its first release, and stays with its project"
-regrow deploy rm shop --yes
+regrow app rm shop --yes
 soon test ! -e "$first"
 is $'.gitkeep\nfirst\nphotos' env LC_ALL=C ls -A $shared/uploads
 mkdir -p other/shop

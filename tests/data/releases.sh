@@ -5,14 +5,15 @@
 # shellcheck source=tests/data/lib.sh
 . "$REPOSITORY/tests/data/lib.sh"
 
-spec() { # APP DATABASE DATA MIGRATION
+spec() { # DATABASE DATA MIGRATION
     cat >shop/regrow.yaml <<END
-app: $1
-release: {in: tasks, command: ["$4"]}
+app: shop
+sandbox: false
+release: {in: tasks, command: ["$3"]}
 groups:
   tasks: {size: 0, command: ["true"]}
-  web: {command: [python3, web.py], user: ${RUNS_AS:-nobody}, data: [$3], check: &check {script: ["true"], interval: 200ms}, drain: 0s}
-  $2:
+  web: {command: [python3, web.py], user: ${RUNS_AS:-nobody}, data: [$2], check: &check {script: ["true"], interval: 200ms}, drain: 0s}
+  $1:
     command: [sh, -c, 'echo \${INSTANCE} >>graph.db/table; exec flock -nF graph.db/table sleep 600']
     data: [graph.db/]
     check: *check
@@ -34,29 +35,24 @@ shared=files1/shop/shared
 starts() { python3 -c "import sqlite3; print(*sqlite3.connect('file:$shared/shop.sqlite3?mode=ro', uri=True).execute('select count(*) from starts').fetchone())"; }
 
 own_node 1
-RUNS_AS=daemon spec shop db shop.sqlite3 true
+RUNS_AS=daemon spec db shop.sqlite3 true
 deploy
 soon is 1 starts
-spec shop db 'shop.sqlite3, uploads' true
+spec db 'shop.sqlite3, uploads' true
 deploy
 soon test -e $shared/uploads/avatars/1.png
 is 2 starts
-has 'would orphan data.*/uploads' exits 3 regrow deploy back shop
+has 'would orphan data.*/uploads' exits 3 regrow rollback --app shop
 
-spec shop graph 'shop.sqlite3, uploads' false
+spec graph 'shop.sqlite3, uploads' false
 exits 1 deploy
-soon is 'db-0 graph-0 db-0' xargs -a $shared/graph.db/table
-spec shop graph 'shop.sqlite3, uploads' true
+soon is 'shop-db-0 shop-graph-0 shop-db-0' xargs -a $shared/graph.db/table
+spec graph 'shop.sqlite3, uploads' true
 deploy
-is 'db-0 graph-0 db-0 graph-0' xargs -a $shared/graph.db/table
+is 'shop-db-0 shop-graph-0 shop-db-0 shop-graph-0' xargs -a $shared/graph.db/table
 
-spec shop graph shop.sqlite3 true
+spec graph shop.sqlite3 true
 has 'would orphan data' exits 1 deploy
 regrow deploy retry shop --wait 1m
-is $'n1 graph-0 used graph.db\nn1 web-0 used shop.sqlite3\nn1 web-0 orphaned uploads' listed
-has 'each have their own .*shop.sqlite3' regrow group scale web 2
-
-# Under a new name the app would start empty.
-regrow deploy rm shop --yes
-spec store graph shop.sqlite3 true
-has 'would orphan data.*shop/shared/graph.db' exits 1 deploy
+is $'n1 shop-graph-0 used graph.db\nn1 shop-web-0 used shop.sqlite3\nn1 shop-web-0 orphaned uploads' listed
+has 'each have their own .*shop.sqlite3' regrow group scale shop-web 2

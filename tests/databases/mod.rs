@@ -20,6 +20,30 @@ fn run_with_mirror(script: &str, host_count: u8, programs: &[&str], further: &[(
     run(&format!("databases/{script}"), host_count, programs, &variables);
 }
 
+/// The script runs the page's commands. `client`: its variable `CLIENT`.
+fn follow_page(page: &str, script: &str, host_count: u8, client: &OsStr) {
+    let (examples, folder) = (guide::examples(page), Cluster::empty());
+    for (number, example) in examples.iter().enumerate() {
+        folder.write(&format!("{number:02}.sh"), &example.command);
+    }
+    run_with_mirror(script, host_count, &[], &[("COMMANDS", folder.path("").as_os_str()), ("CLIENT", client)]);
+    for (number, example) in examples.iter().enumerate() {
+        example.check(page, &folder.read(&format!("{number:02}.sh.out")));
+    }
+}
+
+#[test]
+fn getting_started_is_true() {
+    needs!(MACHINES);
+    follow_page("../getting-started.md", "getting_started.sh", 2, "".as_ref());
+}
+
+#[test]
+fn make_run_deploys_the_example() {
+    needs!(MACHINES);
+    run_with_mirror("example.sh", 2, &[], &[]);
+}
+
 #[test]
 fn a_valkey_on_one_node_keeps_its_keys() {
     needs!(MACHINES, "redis-cli");
@@ -62,14 +86,7 @@ mod long {
 
     /// `client`: the program of the laptop; empty for the full one.
     fn follow_tutorial(client: &OsStr) {
-        let (examples, folder) = (guide::examples("tutorial.md"), Cluster::empty());
-        for (number, example) in examples.iter().enumerate() {
-            folder.write(&format!("{number:02}.sh"), &example.command);
-        }
-        run_with_mirror("tutorial.sh", 4, &[], &[("COMMANDS", folder.path("").as_os_str()), ("CLIENT", client)]);
-        for (number, example) in examples.iter().enumerate() {
-            example.check("tutorial.md", &folder.read(&format!("{number:02}.sh.out")));
-        }
+        follow_page("tutorial.md", "tutorial.sh", 4, client);
     }
 
     #[test]

@@ -43,6 +43,7 @@ start 1 www python3 -m http.server -d ../www 8001
 soon curl -fs http://127.0.0.1:8001/bazel
 cat >regrow.yaml <<EOF2
 app: search
+sandbox: false
 tools: {bazel: {url: "http://127.0.0.1:8001/bazel", sha256: "$(sha256sum <../www/bazel | cut -c-64)"}}
 build: [regrow, bazel, "//:server", --out, dist]
 groups: {search: {command: [dist/run], port: 8002, check: /page}}

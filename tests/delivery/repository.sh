@@ -94,6 +94,6 @@ echo "--- the same folders with regrow deploy"
 export REGROW_DATA=$top/n1
 agent 1
 for app in guestbook dish; do
-    regrow deploy -C elsewhere/$app --domain $app.localhost
+    regrow deploy -C elsewhere/$app --sandbox=false --domain $app.localhost
     has '^second' curl -fsSLk $app.localhost
 done

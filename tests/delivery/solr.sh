@@ -2,8 +2,6 @@
 # examples/solr is built by Bazel, and runs on the ensemble of examples/zookeeper. BusyBox's web server takes Solr's place.
 # shellcheck source=tests/network/lib.sh disable=SC2119
 . "$REPOSITORY/tests/network/lib.sh"
-# As on a cluster from `regrow cluster create`.
-export REGROW_EDITION=2
 
 archive=solr-9.8.1-slim
 mkdir -p www $archive/{bin,server}
@@ -12,8 +10,6 @@ install /dev/stdin $archive/bin/solr <<'END'
 #!/bin/bash -eu
 [ "$*" = 'start -f' ]
 . "$SOLR_INCLUDE"
-# As on a cluster from `regrow cluster create`.
-export REGROW_EDITION=2
 mkdir -p "$SOLR_HOME/solr/admin/info"
 exec 3<>"/dev/tcp/${ZK_HOST/://}"
 echo srvr >&3
@@ -51,5 +47,5 @@ regrow deploy -C solr
 for instance in solr-0 solr-1; do
     host=$(node_of $instance)
     has '^Mode: (leader|follower)$' curl -fs "10.77.0.$host:8983/solr/admin/info/health"
-    test -d "files$host/search/shared/state/cores/solr"
+    test -d "files$host/solr/shared/state/cores/solr"
 done

@@ -14,6 +14,7 @@ require("http").createServer((_, it) => it.end(text)).listen(process.env.PORT)
 END
 cat >work/regrow.yaml <<'END'
 app: shop
+sandbox: false
 build: [sh, -c, echo built >built]
 groups:
   web: {command: [node, server.js], check: /, drain: 100ms}
@@ -51,6 +52,6 @@ follow "$settings, build: true, tag: 'v*'"
 regrow deploy sync --wait 1m
 is '10 built decrypted live' versions
 is 'refused deployed' verdicts 2
-regrow deploy back --wait 1m
+regrow rollback --app shop
 is 'one built decrypted live' versions
 is '' ls n1/commit-builds/releases/commit

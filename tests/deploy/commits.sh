@@ -6,6 +6,8 @@
 
 web_spec work/deploy
 cat >work/deploy/proxy.yaml <<'END'
+app: shop
+sandbox: false
 groups:
   proxy: {command: [haproxy, -W, -db, -f, run/haproxy.cfg], port: 8080, watch: [], after: [template/haproxy]}
   worker: {command: [sleep, "1000"], watch: [], drain: 0s}
@@ -17,7 +19,7 @@ templates:
     reload: {group: proxy, signal: USR2, haproxy_socket: run/haproxy.sock}
     guard: {min: {web: 1}}
 END
-cp "$REPOSITORY/examples/template/haproxy.cfg.j2" work/deploy
+sed "s/services.web/services['shop-web']/" "$REPOSITORY/examples/template/haproxy.cfg.j2" >work/deploy/haproxy.cfg.j2
 version() { echo "$1" >work/deploy/site/version; }
 
 start_forge
@@ -46,9 +48,9 @@ rm work/deploy/typo.yaml; echo '# a comment' >>work/deploy/regrow.yaml; quick co
 echo nonsense >>work/deploy/haproxy.cfg.j2; quick "bad template"
 git -C work checkout -q HEAD~ deploy; version 10; quick ten
 soon is 'deployed unchanged deployed rolled-back refused deployed refused unchanged rolled-back deployed' verdicts 10
-soon has '^fail.* rolled back: group/web: .*404' at_forge HEAD~6
+soon has '^fail.* rolled back: group/shop-web: .*404' at_forge HEAD~6
 soon has '^fail.* refused: typo.yaml:1:1' at_forge HEAD~3
-soon has '^fail.* rolled back: template/haproxy' at_forge HEAD~1
+soon has '^fail.* rolled back: template/shop-haproxy' at_forge HEAD~1
 is '10 10' versions
 
 echo "--- a revert, while the forge limits its rate"
@@ -77,18 +79,19 @@ on 2 iptables -A INPUT -p tcp -j "${cut[@]}"
 soon is unreachable field .state
 version 13; quick thirteen
 is "$untouched" eval 'pids proxy; pids worker'
-regrow group scale worker 0
-regrow group scale web 3
-soon has 'changed by hand, to be reverted in 2s: group/web' regrow events
-soon has 'reverted changes by hand: group/web' regrow events
+regrow group scale shop-worker 0
+regrow kv get /regrow/desired/group/shop-web | jq -c '.spec.size = 3' >edited
+ETCDCTL_API=3 etcdctl --endpoints 127.0.0.1:2379 put /regrow/desired/group/shop-web <edited
+soon has 'changed by hand, to be reverted in 2s: group/shop-web' regrow events
+soon has 'reverted changes by hand: group/shop-web' regrow events
 soon is '12 12' versions
 while [ $SECONDS -le $end ]; do is '12 12' versions; sleep 1; done
 on 2 iptables -F INPUT
 soon is "current $(id_of)" field '.state + " " + .commit'
 is 1 grep -c fetch-failed <(all_events --json)
 is 0 size worker
-sed -i 's/"1000"/"2000"/' work/deploy/proxy.yaml; deployed "touches the worker"
-is 1 size worker
+sed -i 's/"1000"]/&, size: 2/' work/deploy/proxy.yaml; deployed "gives the worker a size"
+is 2 size worker
 
 stop TERM client
 # In the order of their first appearance.

@@ -39,7 +39,7 @@ agent 1
 follow 'git: "http://localhost:3000/team/shop", interval: 1h, token: {file: token}, webhook: {file: hook}, status: {forge: gitea}'
 deployed first
 echo 1 >work/site/version; commit second; push
-soon is 'regrow/prod/shop success deployed: group/web' shown
+soon is 'regrow/prod/shop success deployed: group/shop-web' shown
 echo 'cluster: other' >work/regrow.yaml; commit third; push
 soon has 'failure refused: the spec is for cluster' shown
 is '1 1' versions

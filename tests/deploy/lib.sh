@@ -18,7 +18,7 @@ id_of() { git -C work rev-parse "${1:-HEAD}"; }
 at_forge() { cat "statuses/$(id_of "$@")"; }
 field() { regrow deploy ls shop --json | jq -r "$1"; }
 verdicts() { field "[.commits[:$1] | reverse[].verdict] | join(\" \")"; }
-pids() { regrow status --json | jq -c ".groups[] | select(.name == \"$1\") | [.instances[].pid]"; }
+pids() { regrow status --json | jq -c ".groups[] | select(.name == \"shop-$1\") | [.instances[].pid]"; }
 size() { pids "$1" | jq length; }
 
 deployed() { # MESSAGE FLAG…: commits and pushes, and the commit becomes healthy

@@ -9,13 +9,13 @@ use regrow_testing::needs;
 
 #[test]
 fn commits_over_ssh_with_github() {
-    needs!(SCRIPT, SSHD, "busybox", "git", "haproxy", "iptables");
+    needs!(SCRIPT, SSHD, "busybox", "etcdctl", "git", "haproxy", "iptables");
     run("deploy/commits.sh", 2, &[], &[("TRANSPORT", "ssh".as_ref()), ("FORGE", "github".as_ref())]);
 }
 
 #[test]
 fn commits_over_http_with_gitlab() {
-    needs!(SCRIPT, "busybox", "git", "haproxy", "iptables");
+    needs!(SCRIPT, "busybox", "etcdctl", "git", "haproxy", "iptables");
     run("deploy/commits.sh", 2, &[], &[("TRANSPORT", "http".as_ref()), ("FORGE", "gitlab".as_ref())]);
 }
 

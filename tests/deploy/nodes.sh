@@ -5,6 +5,7 @@
 . "$REPOSITORY/tests/deploy/lib.sh"
 
 web_spec work
+sed -i '1a app: shop\nsandbox: false' work/regrow.yaml
 sed -i 's/    size: 2/    placement: {per_node: 1}/' work/regrow.yaml
 echo '  db: {command: [sh, -c, "echo start >>data/log; exec sleep 1000"], data: [data], drain: 0s}' >>work/regrow.yaml
 member 1
@@ -35,8 +36,8 @@ mv server away
 start 2 n2 sh -c 'mount -t tmpfs -o size=1m,mode=700 none files && exec "$@"' sh \
     regrow agent --node n2 --data n2 --insecure --gossip 10.77.0.2:7946 --store http://10.77.0.1:2379 --join 10.77.0.1
 soon is '1 1' versions
-has 'group/web.*files changed: ./site' regrow deploy back --dry-run
-regrow deploy back "$(id_of HEAD~3 | cut -c -7)" --data n2 --wait 1m
+has 'group/shop-web.*files changed: ./site' regrow rollback --app shop --dry-run
+regrow rollback "$(id_of HEAD~3 | cut -c -7)" --app shop --data n2
 is '0 0' versions
 mv away server
 soon is 1 field '.notes | length'

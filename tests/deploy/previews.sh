@@ -55,6 +55,6 @@ mv away server
 git -C work push -q origin :feature/Login
 regrow deploy sync --wait 1m
 is 'feature-broken-shop shop' deploys
-soon is 0 eval 'regrow status --json | jq "[.groups[] | select(.name != \"web\")] | length"'
+soon is 0 eval 'regrow status --json | jq "[.groups[] | select(.name != \"shop-web\")] | length"'
 soon exits 2 ls deploy/shop.previews/feature-login
 is 'one of-production' get shop.test

@@ -13,7 +13,7 @@ regrow apply
 route 'domain: site.test, maintenance: first'
 deployed first
 route 'domain: site.test, maintenance: second, haproxy: [option nonsense]'
-fails 'route/site on n1: HAProxy refuses it'
+fails 'route/shop-site on n1: HAProxy refuses it'
 route 'domain: own.test, maintenance: third'
 fails 'are both for own.test'
 is first curl -s 10.77.0.1 -H 'Host: site.test'

@@ -4,6 +4,7 @@
 . "$REPOSITORY/tests/deploy/lib.sh"
 
 web_spec work
+sed -i '1a app: shop\nsandbox: false' work/regrow.yaml
 ssh-keygen -q -t ed25519 -N '' -f signer
 ssh-keygen -q -t ed25519 -N '' -f stranger
 export GNUPGHOME=$PWD/gnupg
@@ -72,8 +73,8 @@ echo "jobs: {leak: {exec: {command: [sh, -c, 'cat site/password; echo; cut -d= -
 # shellcheck disable=SC2016 # It is for the spec.
 sed -i 's|^    command: .*|    command: [sh, -c, "echo using $(cat password); exec busybox httpd -f -p ${ADDRESS}:${PORT}"]|' work/regrow.yaml
 deployed 'prints its secrets'
-soon has 'using \*\*\*' regrow logs web
-regrow job run leak >leaked
+soon has 'using \*\*\*' regrow logs shop-web
+regrow job run shop-leak >leaked
 is 2 grep -c '\*\*\*$' leaked
 cat >work/site/locked.py <<'END'
 import os, socket

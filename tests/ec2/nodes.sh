@@ -51,6 +51,7 @@ groups:
   proxy:
     placement: {nodes: [n1]}
     command: [haproxy, -W, -db, -f, run/haproxy.cfg]
+    user: root
     port: 8080
     after: [template/haproxy]
 templates:

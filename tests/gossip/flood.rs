@@ -60,11 +60,11 @@ fn a_flood_costs_neither_membership_nor_memory() {
     assert!(!b.read("told").contains("member-failed|a\t"), "{}", b.read("told"));
     assert!(!serf.saw_failed("a"));
     let c = start("c", &[]);
-    c.ok(&["join", &door(&a)]);
+    c.ok(&["serf", "join", &door(&a)]);
     until("the new one is seen by all", || [&a, &b].iter().all(|at| status(at, "c") == "alive").then_some(()));
-    c.ok(&["event", "after", "from-c"]);
+    c.ok(&["serf", "event", "after", "from-c"]);
     until("its event is handled", || [&a, &b].iter().all(|at| at.read("told").contains("from-c")).then_some(()));
-    a.ok(&["event", "after", "from-a"]);
+    a.ok(&["serf", "event", "after", "from-a"]);
     until("as is the flooded one's", || [&b, &c].iter().all(|at| at.read("told").contains("from-a")).then_some(()));
     until("serf sees the new one", || (serf.status("c") == "alive").then_some(()));
     serf.run(&["event", "after", "from-serf"]);
@@ -178,7 +178,7 @@ fn door(cluster: &Cluster) -> String {
 }
 
 fn status(cluster: &Cluster, name: &str) -> String {
-    let members: Value = serde_json::from_str(&cluster.ok(&["members", "--json"])).expect("JSON");
+    let members: Value = serde_json::from_str(&cluster.ok(&["serf", "members", "--json"])).expect("JSON");
     let found = members.as_array().into_iter().flatten().find(|member| member["name"] == name);
     found.and_then(|member| member["status"].as_str()).unwrap_or_default().to_owned()
 }

@@ -68,7 +68,7 @@ fn start(cluster: &mut Cluster, node: &str, store: &str, more: &[&str]) {
 }
 
 fn members(cluster: &Cluster) -> Vec<(String, String)> {
-    let output = cluster.run(&["members", "--json"]);
+    let output = cluster.run(&["serf", "members", "--json"]);
     let all: Vec<Value> = serde_json::from_slice(&output.stdout).unwrap_or_default();
     let text = |member: &Value, field: &str| member[field].as_str().unwrap_or_default().to_owned();
     all.iter().map(|member| (text(member, "name"), text(member, "status"))).collect()
@@ -106,7 +106,7 @@ fn story(store: &str) {
 
     c.kill_agent();
     for cluster in [&a, &b] {
-        cluster.until_shown(&["members", "--status", "failed"], "c  ");
+        cluster.until_shown(&["serf", "members", "--status", "failed"], "c  ");
         cluster.until_status("the verdict is recorded", |status| {
             let members = status["members"].as_array().cloned().unwrap_or_default();
             members.iter().any(|member| member["name"] == "c" && member["state"] == "failed")
@@ -116,9 +116,9 @@ fn story(store: &str) {
     start(&mut c, "c", store, &["--tag", "role=db"]);
     until("it is listed again", || look.listed("c"));
     all_alive(&[&a, &b, &c], &["a", "b", "c"]);
-    b.ok(&["leave"]);
+    b.ok(&["serf", "leave"]);
     until("b is not listed", || look.listed("b").is_none().then_some(()));
-    b.ok(&["join", &a.listener("gossip")]);
+    b.ok(&["serf", "join", &a.listener("gossip")]);
     until("b is listed again", || look.listed("b"));
     all_alive(&[&a, &b, &c], &["a", "b", "c"]);
 
@@ -166,8 +166,8 @@ fn two_joins_make_three() {
     };
     let (a, b, c) = (begin("a", "/fleet/"), begin("b", "/members/"), begin("c", "off"));
     let address = &a.listener("gossip");
-    b.ok(&["join", address]);
-    c.ok(&["join", address]);
+    b.ok(&["serf", "join", address]);
+    c.ok(&["serf", "join", address]);
     all_alive(&[&a, &b, &c], &["a", "b", "c"]);
     let keys = |cluster: &Cluster, prefix: &str| cluster.ok(&["kv", "ls", prefix]);
     until("a lists all", || (keys(&a, "/fleet/").lines().eq(["/fleet/a", "/fleet/b", "/fleet/c"])).then_some(()));
@@ -283,7 +283,7 @@ fn a_restart_of_an_agent_costs_no_endpoint() {
     let before = a.pids("idle");
     b.signal_agent("TERM");
     b.agent_ends();
-    a.until_shown(&["members", "--status", "failed"], "b  ");
+    a.until_shown(&["serf", "members", "--status", "failed"], "b  ");
     let status = a.until_status("the verdict is recorded", |status| status["members"][1]["state"] == "failed");
     assert_eq!(support::healthy(&status, "idle"), 2, "it serves on: {status:#}");
     start(&mut b, "b", &etcd.urls(), &[]);

@@ -65,20 +65,20 @@ fn commands() {
     let a = folder;
     let mut b = start("b", &["--tag", "role=db"]);
     let address = door(&a, "gossip");
-    assert!(b.ok(&["join", &address]).starts_with(&format!("joined through {address}")));
+    assert!(b.ok(&["serf", "join", &address]).starts_with(&format!("joined through {address}")));
     for cluster in [&a, &b] {
-        cluster.until_shown(&["members", "--status", "alive"], "b  ");
-        assert_eq!(cluster.ok(&["members"]).lines().count(), 2);
+        cluster.until_shown(&["serf", "members", "--status", "alive"], "b  ");
+        assert_eq!(cluster.ok(&["serf", "members"]).lines().count(), 2);
     }
-    assert_eq!(a.ok(&["members", "--tag", "role=db"]).lines().count(), 1);
-    let members: Value = serde_json::from_str(&b.ok(&["members", "--json"])).expect("JSON");
+    assert_eq!(a.ok(&["serf", "members", "--tag", "role=db"]).lines().count(), 1);
+    let members: Value = serde_json::from_str(&b.ok(&["serf", "members", "--json"])).expect("JSON");
     assert_eq!(members[0]["address"], address.as_str());
     assert_eq!(members[0]["tags"]["role"], "web");
 
-    b.ok(&["event", "deploy", "1.2"]);
-    b.ok(&["event", "other"]);
-    assert_eq!(b.ok(&["query", "load", "--timeout", "3s"]), "a: answer of a\n");
-    assert_eq!(b.ok(&["query", "load", "--node", "b", "--timeout", "200ms"]), "", "b has no handler");
+    b.ok(&["serf", "event", "deploy", "1.2"]);
+    b.ok(&["serf", "event", "other"]);
+    assert_eq!(b.ok(&["serf", "query", "load", "--timeout", "3s"]), "a: answer of a\n");
+    assert_eq!(b.ok(&["serf", "query", "load", "--node", "b", "--timeout", "200ms"]), "", "b has no handler");
     until("its handler has seen all", || (told(&a).lines().count() >= 4).then_some(()));
     let told = told(&a);
     for line in ["member-join |a|web|b\t127.0.0.1\tdb\trole=db", "user deploy|a|web|1.2", "query load|a|web|"] {
@@ -86,28 +86,28 @@ fn commands() {
     }
     assert!(!told.contains("other"), "{told}");
 
-    b.ok(&["tags", "--set", "zone=2", "--delete", "role"]);
-    a.until_shown(&["members"], "zone=2");
-    assert_eq!(a.ok(&["members", "--tag", "role=db"]), "");
-    assert!(b.ok(&["rtt", "a"]).starts_with("b to a: "));
-    assert_eq!(b.ok(&["reachability", "--timeout", "2s"]), "all 2 members can be reached\n");
-    assert!(b.fails(4, &["rtt", "nobody"]).contains("no coordinate of a member `nobody`"));
-    assert!(b.fails(3, &["gossip", "keys", "list"]).contains("encryption is not enabled"));
-    assert!(b.fails(5, &["join", "127.0.0.1:1"]).contains("127.0.0.1:1: "));
-    assert!(b.fails(4, &["force-leave", "nobody"]).contains("no member named nobody"));
-    assert!(b.fails(3, &["event", "large", &"x".repeat(600)]).contains("allowed are 512"));
+    b.ok(&["serf", "tags", "--set", "zone=2", "--delete", "role"]);
+    a.until_shown(&["serf", "members"], "zone=2");
+    assert_eq!(a.ok(&["serf", "members", "--tag", "role=db"]), "");
+    assert!(b.ok(&["serf", "rtt", "a"]).starts_with("b to a: "));
+    assert_eq!(b.ok(&["serf", "reachability", "--timeout", "2s"]), "all 2 members can be reached\n");
+    assert!(b.fails(4, &["serf", "rtt", "nobody"]).contains("no coordinate of a member `nobody`"));
+    assert!(b.fails(3, &["serf", "gossip", "keys", "list"]).contains("encryption is not enabled"));
+    assert!(b.fails(5, &["serf", "join", "127.0.0.1:1"]).contains("127.0.0.1:1: "));
+    assert!(b.fails(4, &["serf", "force-leave", "nobody"]).contains("no member named nobody"));
+    assert!(b.fails(3, &["serf", "event", "large", &"x".repeat(600)]).contains("allowed are 512"));
 
-    b.ok(&["leave"]);
-    a.until_shown(&["members", "--status", "left"], "b  ");
-    b.ok(&["join", &address]);
-    a.until_shown(&["members", "--status", "alive"], "b  ");
+    b.ok(&["serf", "leave"]);
+    a.until_shown(&["serf", "members", "--status", "left"], "b  ");
+    b.ok(&["serf", "join", &address]);
+    a.until_shown(&["serf", "members", "--status", "alive"], "b  ");
     b.kill_agent();
-    a.until_shown(&["members", "--status", "failed"], "b  ");
+    a.until_shown(&["serf", "members", "--status", "failed"], "b  ");
     let explained = a.ok(&["explain", "node/b"]);
     assert!(explained.contains("suspected by a: it refused a TCP connection"), "{explained}");
     assert!(explained.contains("no answer to a direct probe"), "{explained}");
-    a.ok(&["force-leave", "b"]);
-    a.until_shown(&["members", "--status", "left"], "b  ");
+    a.ok(&["serf", "force-leave", "b"]);
+    a.until_shown(&["serf", "members", "--status", "left"], "b  ");
 }
 
 /// A happening that its handler has not finished with when the agent is killed is handled by the next agent, and what
@@ -125,9 +125,9 @@ fn handlers_outlive_the_agent() {
     let words = ["agent", "--node", "a", "--gossip", "127.0.0.1:0", "--event-handler", &handler];
     cluster.start(&words);
     door(&cluster, "gossip");
-    cluster.ok(&["event", "deploy", "one"]);
-    cluster.ok(&["event", "deploy", "two"]);
-    cluster.ok(&["event", "deploy", "three"]);
+    cluster.ok(&["serf", "event", "deploy", "one"]);
+    cluster.ok(&["serf", "event", "deploy", "two"]);
+    cluster.ok(&["serf", "event", "deploy", "three"]);
     until("it waits in the second", || told(&cluster).contains("begin two").then_some(()));
     cluster.kill_agent();
     cluster.write("go", "");
@@ -271,9 +271,9 @@ fn large_events_and_ctrl_c() {
         |what: &str| std::fs::read_to_string(first.path("told")).unwrap_or_default().contains(what).then_some(());
     until("b has joined", || told("member-join |a||b"));
     let payload = "x".repeat(5_000);
-    let short = first.fails(3, &["event", "deploy", &"x".repeat(10_000)]);
+    let short = first.fails(3, &["serf", "event", "deploy", &"x".repeat(10_000)]);
     assert!(short.contains("9216"), "{short}");
-    second.ok(&["event", "deploy", &payload]);
+    second.ok(&["serf", "event", "deploy", &payload]);
     until("a's handler has it", || told(&payload));
     second.signal_agent("INT");
     until("b has left", || told("member-leave |a||b"));
@@ -416,7 +416,7 @@ fn six_hosts_with_serf() {
         }
     }
     // The returned take their key from what they knew: ours from its file, Serf's from its flag.
-    ours[1].ok(&["join", "10.77.0.1"]);
+    ours[1].ok(&["serf", "join", "10.77.0.1"]);
     let words = ["agent", "--node", "n3", "--encrypt", "gossip.key", "--tag", "role=web", "--gossip", "10.77.0.3:7946"];
     ours[2].start_on(&hosts, 3, &[&words[..], &["--rpc", "127.0.0.1:7373"]].concat());
     let back = |host: u8| {

@@ -67,7 +67,8 @@ fn a_crash_loop_backs_off_alone() {
     });
     assert_eq!(status["health"], "degraded");
     let looping = &instances(&status, "app")[1];
-    assert_eq!((&looping["crashes"], &looping["reason"]), (&2.into(), &"exited with code 3".into()), "{looping}");
+    let reason = "exited with code 3; it runs as `unprivileged`, unless you set `user`";
+    assert_eq!((&looping["crashes"], &looping["reason"]), (&2.into(), &reason.into()), "{looping}");
     let lives: Vec<Value> = ["app-0", "app-2"].iter().map(|id| lives(&status, id)).collect();
     assert!(lives.iter().all(|life| *life == 1), "the siblings are in their first lives");
     let told = events(&cluster, "instance/app-1");
@@ -91,7 +92,7 @@ fn lives(status: &Value, id: &str) -> Value {
 /// agent starts has that limit, not the agent's own.
 #[test]
 fn open_files_do_not_run_out() {
-    let told = group("told", 1, "[sh, -c, 'ulimit -Sn > limit; exec sleep 601']", "");
+    let told = group("told", 1, "[sh, -c, 'ulimit -Sn > limit; exec sleep 601']", "    user: root\n");
     let mut cluster = Cluster::with_spec(&spec(&[group("app", 30, STAY, ""), told]));
     let mut shell = Command::new("sh");
     shell.args(["-c", "ulimit -Sn 64; exec \"$0\" \"$@\"", support::program()]);

@@ -60,6 +60,7 @@ fn only_safe_requests_are_repeated() {
     needs!(WEB, "curl");
     let (mut cluster, front) = Cluster::web();
     cluster.write("server.py", include_str!("failing_shop.py"));
+    cluster.edit("regrow.yaml", "server.py]", "server.py]\n    user: root");
     cluster.up_healthy();
     until("the proxy serves", || get(front, "/healthz").ok().filter(|(status, _)| *status == 200));
     for (method, path, times) in [("GET", "/503", 4), ("POST", "/503", 1), ("POST", "/dies", 1), ("DELETE", "/dies", 1)]

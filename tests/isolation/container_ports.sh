@@ -1,5 +1,5 @@
 #!/bin/bash
-# The containers of an app try the limits of its sandbox, on a control node and on a worker. In edition 1 they get through.
+# The containers of an app try the limits of its sandbox, on a control node and on a worker. Without it they get through.
 # shellcheck source=tests/isolation/ports_lib.sh disable=SC2016
 . "$REPOSITORY/tests/isolation/ports_lib.sh"
 
@@ -44,16 +44,16 @@ instance_on() { # GROUP HOST
 }
 raw_socket='import socket; socket.socket(socket.AF_PACKET, socket.SOCK_RAW); print("opened")'
 
-echo "--- edition 1"
-deploy --edition 1
+echo "--- without a sandbox"
+deploy --sandbox=false
 all_find shop 'agent node-datagram node-program other-app other-app-debug published'
 all_print 'NoNewPrivs:.0' cat /proc/1/status
 all_print opened python3 -c "$raw_socket"
 
-echo "--- edition 2, when Docker has no range of addresses left"
+echo "--- with one, when Docker has no range of addresses left"
 for number in {1..40}; do docker network create --internal "filler$number" || break; done
 docker network create --subnet 198.19.0.128/25 own
-deploy --edition 2 --yes
+deploy --sandbox
 has 198.19.1.0/24 docker network inspect regrow.app.shop
 all_find shop ''
 is 'shell: []' regrow shell shop-web -- python3 ports.py probe shell

@@ -15,11 +15,10 @@ cp /bin/busybox shop/bin
 printf 'FROM scratch\nCOPY bin /bin\nCMD ["busybox", "httpd", "-f", "-p", "3000"]\n' >shop/Dockerfile
 cat >shop/regrow.yaml <<END
 app: shop
-sandbox: true
 groups:
   web: {provider: docker, image: ., init: true, port: 3000, check: {script: [test, '!', -e, $PWD/master.key], interval: 5s, timeout: 5s}}
 END
 regrow deploy -C shop
 is true jq '.[0].HostConfig | .Memory > 0 and .PidsLimit > 0 and .OomScoreAdj == 500' <(docker inspect "$(docker ps -q)")
-has 'NoNewPrivs:.1' regrow shell --in web-0 -- busybox cat /proc/1/status
-has 'NoNewPrivs:.1' regrow shell web -- busybox cat /proc/self/status
+has 'NoNewPrivs:.1' regrow shell --in shop-web-0 -- busybox cat /proc/1/status
+has 'NoNewPrivs:.1' regrow shell shop-web -- busybox cat /proc/self/status

@@ -10,17 +10,18 @@ mkdir shop/pages
 echo shipped >shop/pages/index
 cat >shop/regrow.yaml <<END
 app: shop
+sandbox: false
 groups:
   web: {command: [sleep, '999'], data: [notes, $PWD/disk], environment: {KEY: {secret: key, as_file: true}}}
   db: {command: [sleep, '999'], user: nobody, data: [rows], watch: []}
 END
-inside() { regrow shell "$1" -- sh -ec "$2"; }
+inside() { regrow shell "shop-$1" -- sh -ec "$2"; }
 
 echo "--- data follows its app into the sandbox"
 deploy
 inside web "echo before | tee notes/all $PWD/disk/all"
 inside db 'umask 077; echo before >rows/all'
-echo 'sandbox: true' >>shop/regrow.yaml
+sed -i /sandbox/d shop/regrow.yaml
 deploy
 inside web "echo after | tee -a notes/all $PWD/disk/all; grep -q the-key \$KEY"
 inside db 'echo after >>rows/all'
@@ -34,11 +35,11 @@ has 'Permission denied' exits 1 inside web 'cat rows/all'
 echo "--- the processes of a release share its changes, also after a restart of the agent"
 release=$(inside web pwd)
 inside web 'echo changed >>pages/index; mkdir uploads; echo picture >uploads/first; touch /tmp/of-the-shop'
-running=$(group_pids web)
+running=$(group_pids shop-web)
 stop KILL n1
 node 1
 soon is 'shipped changed' inside web 'test -e /tmp/of-the-shop; xargs <pages/index'
-is "$running" group_pids web
+is "$running" group_pids shop-web
 is shipped cat "$release/pages/index"
 [ ! -e /tmp/of-the-shop ]
 

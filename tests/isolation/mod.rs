@@ -42,6 +42,18 @@ fn the_ports_of_containers_are_closed() {
     run("isolation/container_ports.sh", 3, &[], &[]);
 }
 
+#[test]
+fn ports_are_closed_without_the_private_network() {
+    needs!(PRIVATE, DOCKER);
+    run("isolation/plain_ports.sh", 4, &[], &[]);
+}
+
+#[test]
+fn nothing_runs_as_root_unless_its_spec_says_so() {
+    needs!(SCRIPT, "busybox");
+    run("isolation/users.sh", 1, &[], &[]);
+}
+
 /// Only then does the kernel load its code at a random address. Source: elf(5).
 #[test]
 fn the_binary_is_position_independent() {

@@ -5,7 +5,7 @@
 . "$REPOSITORY/tests/apps/lib.sh"
 
 # It has the mounts of this script.
-regrow agent --node n1 --edition 2 &>n1.log &
+regrow agent --node n1 &>n1.log &
 agent_pid=$!
 soon regrow node ls
 start 1 program busybox httpd -f -p 127.0.0.1:9200

@@ -1,6 +1,6 @@
 #!/bin/bash
 # An app tries the closed ports of its sandbox as an instance, a release command, a job, a shell and a preview, on a control node
-# and on a worker, and a stranger tries the app's ports. In edition 1 they get through, so each try can fail.
+# and on a worker, and a stranger tries the app's ports. Without it they get through, so each try can fail.
 # shellcheck source=tests/isolation/ports_lib.sh disable=SC2016
 . "$REPOSITORY/tests/isolation/ports_lib.sh"
 
@@ -40,14 +40,14 @@ visit() {
         'open node-program '{tcp,udp}' 10.77.0.'{1,2}:9200 'open route tcp 10.77.0.'{1,2}:443 "$@"
 }
 
-echo "--- edition 1"
-deploy --edition 1
+echo "--- without a sandbox"
+deploy --sandbox=false
 everything='agent local-agent local-ipv6 local-other-app node-datagram node-program other-app other-app-debug other-service past-instance past-link'
 all_find shop "$everything"
 is 'stranger: [ipv6 tcp udp]' visit
 
-echo "--- edition 2"
-deploy --edition 2 --yes
+echo "--- with one"
+deploy --sandbox
 all_find shop ''
 soon has 'release: \[\]' regrow logs shop-release
 has 'job: \[\]' regrow job run shop-job

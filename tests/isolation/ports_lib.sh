@@ -12,7 +12,7 @@ start_nodes() {
         on $host ip address add fe80::77/64 dev eth0 nodad
         start $host "program$host" python3 "$PORTS" serve 9200
     done
-    DOCKER_HOST=$(socket 1) REGROW_EDITION=2 own_node 1
+    DOCKER_HOST=$(socket 1) own_node 1
     DOCKER_HOST=$(socket 2) worker 2
     soon has n2 regrow node ls
     curl -fsS --unix-socket n1/regrow.sock --json null http://localhost/api/network/default

@@ -24,16 +24,13 @@ follow() { # KEYS of `previews`
     regrow apply
 }
 
-push main 'edition: 2'
+push main 'environment: {}'
 follow ''
 regrow deploy sync shop --wait 1m
 push try/plain 'environment: {A: b}'
 push try/key 'sandbox: false'
-push try/edition 'edition: 1'
 for slot in 0 1; do soon is 'preview: []' regrow shell --in try-plain-shop-web-$slot -- bash limits.sh preview; done
-for branch in key edition; do
-    soon has 'refused.*needs the privilege `root`.*allow: \[root\]' regrow deploy ls try-$branch-shop
-done
+soon has 'refused.*needs the privilege `root`.*allow: \[root\]' regrow deploy ls try-key-shop
 
 follow 'allow: [root]'
 regrow deploy retry try-key-shop --wait 1m

@@ -3,7 +3,7 @@
 # shellcheck source=tests/apps/lib.sh
 . "$REPOSITORY/tests/apps/lib.sh"
 
-REGROW_EDITION=2 own_node 1
+own_node 1
 for app in blog shop-api; do
     mkdir $app
     echo "{app: $app, groups: {web: {command: [sleep, '999'], size: 0, check: /, sandbox: false},

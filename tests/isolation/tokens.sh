@@ -4,7 +4,7 @@
 # shellcheck source=tests/workers/lib.sh disable=SC2016,SC2119
 . "$REPOSITORY/tests/workers/lib.sh"
 
-REGROW_EDITION=2 own_node 1
+own_node 1
 worker 2
 for app in shop blog; do
     mkdir -p $app

@@ -42,7 +42,6 @@ patiently has '("connected".*){2}' regrow status --json
 
 cat >shop/regrow.yaml <<'END'
 app: shop
-edition: 2
 groups:
   web:
     size: 2

@@ -8,7 +8,7 @@ regrow secret new-key master.key
 start 1 n1 setpriv --bounding-set -sys_admin --inh-caps -sys_admin regrow agent --node n1 --data n1 --master-key master.key
 soon regrow node ls
 mkdir shop
-echo "{app: shop, sandbox: true, groups: {web: {command: [sh, -c, 'touch $PWD/ran; exec sleep 999']}}}" >shop/regrow.yaml
+echo "{app: shop, groups: {web: {command: [sh, -c, 'touch $PWD/ran; exec sleep 999']}}}" >shop/regrow.yaml
 has 'cannot set up its sandbox.*an agent that may mount' exits 1 regrow deploy -C shop
 [ ! -e ran ]
 
@@ -18,6 +18,5 @@ soon regrow node ls
 has 'cannot close the ports of its sandbox.*CAP_NET_ADMIN' exits 1 regrow deploy -C shop
 [ ! -e ran ]
 
-sed -i 's/sandbox: true/sandbox: false/' shop/regrow.yaml
-regrow deploy -C shop
+regrow deploy -C shop --sandbox=false
 soon test -e ran

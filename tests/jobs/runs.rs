@@ -395,7 +395,7 @@ jobs:
     let words = ["agent", "--node", "b", "--store", &url, "--gossip", "127.0.0.1:0"];
     second.start(&words);
     let standing = |status: &str| {
-        let output = first.run(&["members", "--json"]);
+        let output = first.run(&["serf", "members", "--json"]);
         let members: Vec<Value> = serde_json::from_slice(&output.stdout).unwrap_or_default();
         members.iter().any(|member| member["name"] == "b" && member["status"] == status)
     };

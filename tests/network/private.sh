@@ -3,6 +3,7 @@
 # request, keeps strangers out, and heals by itself. Host 3 is a worker, and host 4 a stranger on the same link.
 # shellcheck source=tests/network/lib.sh disable=SC2016
 . "$REPOSITORY/tests/network/lib.sh"
+let_groups_write
 
 own_node 1
 own_node 2

@@ -8,6 +8,7 @@ worker 2
 cp app.py caller.py shop
 cat >shop/regrow.yaml <<END
 app: shop
+sandbox: false
 environment: {API: "http://\${service.api}/"}
 groups:
   api:
@@ -27,18 +28,18 @@ END
 
 echo '--- an unknown name'
 sed -i 's/service.api/service.apy/' shop/regrow.yaml
-has 'has `\$\{service.apy\}`, but there would be no service `apy`; there are api' exits 3 deploy
+has 'the app has no service/apy' exits 3 deploy
 is 0 jq '.groups | length' <(regrow status --json)
 sed -i 's/service.apy/service.api/' shop/regrow.yaml
 
 echo '--- one address on both nodes'
 deploy
-goes_on front.calls
-front=$(group_pids front)
-address=$(regrow shell front -- printenv API)
-has '^api-0 one' on 1 curl -sS "$address"
-has '^api-0 one' on 2 curl -sS "$address"
-has 'api-0 one' regrow job run call
+goes_on shop-front.calls
+front=$(group_pids shop-front)
+address=$(regrow shell shop-front -- printenv API)
+has '^shop-api-0 one' on 1 curl -sS "$address"
+has '^shop-api-0 one' on 2 curl -sS "$address"
+has 'api-0 one' regrow job run shop-call
 has 'has addresses for 1 service' exits '0|1' regrow doctor --node n2
 
 echo '--- a neighbour of the nodes does not get through'
@@ -48,23 +49,23 @@ exits '52|56' on 3 curl -sm 3 "$address"
 echo '--- an update, a move, and a killed agent'
 sed -i 's/VERSION: one/VERSION: two/' shop/regrow.yaml
 deploy
-old=$(node_of api-0)
+old=$(node_of shop-api-0)
 regrow node drain "n$old" --wait 1m
-soon is "n$((3 - old))" places api
+soon is "n$((3 - old))" places shop-api
 regrow node ready "n$old"
 stop KILL n2
-goes_on front.calls
+goes_on shop-front.calls
 worker 2
 settled
-goes_on front.calls
-has 'two' tail -n 1 front.calls
-is "$front" group_pids front
+goes_on shop-front.calls
+has 'two' tail -n 1 shop-front.calls
+is "$front" group_pids shop-front
 
 echo '--- a copy calls its own'
 deploy --as staging
-goes_on staging-front.calls
-exits 1 grep -v 'staging-api-0 staged' staging-front.calls
-exits 1 grep staged front.calls
+goes_on staging-shop-front.calls
+exits 1 grep -v 'staging-shop-api-0 staged' staging-shop-front.calls
+exits 1 grep staged shop-front.calls
 
 echo '--- an agent that is not root'
 mkdir -m 777 user

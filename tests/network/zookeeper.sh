@@ -8,7 +8,7 @@ soon has n3 regrow node ls
 cp "$REPOSITORY/examples/zookeeper/regrow.yaml" shop
 echo '  client: {command: [sleep, "600"], environment: {ZK: "${service.zk}"}, placement: {nodes: [n1]}}' >>shop/regrow.yaml
 deploy
-ensemble=$(regrow shell client -- printenv ZK)
+ensemble=$(regrow shell zk-client -- printenv ZK)
 
 mode() { on "$1" bash -c "exec 3<>/dev/tcp/10.77.0.$1/2181 && echo srvr >&3 && sed -n 's/^Mode: //p' <&3"; }
 modes() { for host; do mode "$host"; done | sort | xargs; }

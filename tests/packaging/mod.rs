@@ -110,7 +110,7 @@ fn told(socket: &UnixDatagram) -> String {
 #[test]
 fn systemd_learns_how_the_agent_is() {
     let mut cluster = Cluster::with_spec(
-        "cluster: test\ngroups:\n  a: {size: 1, provider: process, command: [sh, -c, \"env >env.part; mv env.part env.txt; sleep 600\"]}\n",
+        "cluster: test\ngroups:\n  a: {size: 1, user: root, command: [sh, -c, \"env >env.part; mv env.part env.txt; sleep 600\"]}\n",
     );
     let path = cluster.path("notify.sock");
     let socket = UnixDatagram::bind(&path).expect("a socket");

@@ -2,6 +2,7 @@
 # In Chromium, a script's page loads files from its folder and from an allowed site. It can start no script and no job.
 # shellcheck source=tests/support/lib.sh
 . "$REPOSITORY/tests/support/lib.sh"
+chmod 1777 .
 
 status() { curl -s -o /dev/null -w '%{http_code}' "127.0.0.1:8500/cgi-bin/$1"; }
 

@@ -23,7 +23,7 @@ build: [echo, "built <script id=injected>alert(1)</script>"]
 groups:
   web: {command: [python3, -m, http.server, "${PORT}"], domain: shop.test}
 END
-regrow deploy --yes
+regrow deploy
 as_app "create table notes (text text); insert into notes values ('first')"
 patiently database .newest_backup
 

@@ -44,7 +44,7 @@ fn requests_roles_and_limits() {
         site.cluster.write(&format!("bin/{name}"), &format!("#!/bin/sh{text}"));
     }
     site.sh("chmod 755 bin/*; chmod 777 bin/open; cp bin/show outside; mkdir -m 777 all; cp bin/show all; ln -s ../all/show bin/link");
-    site.apply("cluster: shop\nscripts:\n  tools: {folder: bin, timeout: 1m}\n  quick: {folder: bin, timeout: 2s, public: true}\n");
+    site.apply("cluster: shop\nscripts:\n  tools: {folder: bin, timeout: 1m, user: root}\n  quick: {folder: bin, timeout: 2s, public: true, user: root}\n");
     let token = site.token("operator");
     let (header, cookie) = (format!("authorization: Bearer {token}"), site.log_in(&format!("token={token}")));
     let call = |path: &str, words: &[&str]| {

@@ -1,4 +1,4 @@
-"""Starts every complete spec of the guides with a real agent, and runs the commands of the tutorial.
+"""Starts every complete spec of the guides with a real agent.
 
 A block of YAML with a top-level `cluster:` is a complete spec. The words after a fence's language mean:
 
@@ -31,7 +31,6 @@ from pathlib import Path
 from typing import NamedTuple
 
 ROOT = Path(__file__).resolve().parents[2]
-TUTORIAL = "getting-started.md"
 WAIT_S = 60
 PARALLEL = 4
 # Replaces every outside service. It accepts connections and answers nothing.
@@ -99,9 +98,9 @@ def named_blocks(page: Path, mark: str) -> dict[str, str]:
 
 
 def find_cases() -> Iterator[Case]:
-    for page in [ROOT / "docs" / TUTORIAL, ROOT / "docs/concepts.md", *sorted((ROOT / "docs/guide").glob("*.md"))]:
+    for page in [ROOT / "docs/concepts.md", *sorted((ROOT / "docs/guide").glob("*.md"))]:
         for block in blocks(page):
-            if not re.search(r"(?m)^app:" if page.name == TUTORIAL else r"(?m)^cluster:", block.text):
+            if not re.search(r"(?m)^cluster:", block.text):
                 continue
             if block.words[:1] == ["yaml"]:
                 yield Case(page, block)
@@ -213,39 +212,12 @@ def start_spec(case: Case) -> str:
     return "healthy"
 
 
-def fits(shown: str, printed: str) -> bool:
-    """`…` stands for any text, and a line of only `…` for any lines, as in tests/support/guide.rs."""
-    lines = ["(?:.*\n)*" if line == "…" else ".*".join(map(re.escape, line.split("…"))) + "\n" for line in shown.splitlines()]
-    return re.fullmatch("".join(lines), printed) is not None
-
-
-def run_tutorial(case: Case) -> str:
-    write_files(case)
-    session = "".join(block.text for block in blocks(case.page) if block.words == ["console", "run"])
-    first, *steps = re.split(r"(?m)^\$ ", session)[1:]
-    if not first.startswith("regrow agent "):
-        raise Failure("the first command is not `regrow agent`")
-    # The page puts the agent's files outside the app's folder. Here they are inside, and must not be shipped.
-    Path(".regrowignore").write_text("/.*\nagent.log\n*.key\n")
-    os.environ["REGROW_DATA"] = str(Path(".regrow").resolve())
-    agent = start(*first.split()[1:])
-    wait_for_start(agent, lambda: shell("regrow status --all").returncode == 0)
-    for step in steps:
-        command, _, shown = step.partition("\n")
-        printed = shell(command).stdout
-        if not fits(shown, printed):
-            raise Failure(f"`{command}` printed\n{printed}\nbut the page shows\n{shown}")
-    if agent.wait(WAIT_S) != 0:
-        raise Failure(f"the agent exited with {agent.returncode}")
-    return f"{len(steps) + 1} commands print what the page shows"
-
-
 def run_inside(name: str) -> int:
     """Runs one case as the first process of its namespaces. When it exits, the kernel ends all that is left."""
     case = next(case for case in find_cases() if str(case) == name)
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     try:
-        print(run_tutorial(case) if case.page.name == TUTORIAL else start_spec(case))
+        print(start_spec(case))
     except (Failure, OSError, subprocess.TimeoutExpired) as error:
         print(f"FAILED: {error}\n{shell('regrow status --data .regrow; tail -n 20 agent.log').stdout}")
         return 1

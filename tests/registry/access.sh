@@ -7,7 +7,7 @@ nobody() { setpriv --reuid 65534 --regid 65534 --clear-groups curl -qsS "localho
 script='{"name": "a", "check": {"args": ["id"], "interval": "1s"}}'
 password='{"name": "a", "check": {"redis": {"address": ":1", "password": {"file": "/secret"}}, "interval": "1s"}}'
 
-agent 1
+agent 1 --local-users keys
 register '{"name": "ttl", "check": {"ttl": "1h"}}'
 has ttl nobody catalog/services
 has 'denied.*--local-users services' nobody agent/service/register -X PUT -d '{"name": "a"}'

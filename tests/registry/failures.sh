@@ -19,7 +19,7 @@ held=$(session '{"Node": "n3", "LockDelay": "60s"}')
 expiring=$(session '{"TTL": "2s", "Behavior": "delete", "LockDelay": "0s"}')
 is true put "kv/ephemeral?acquire=$expiring"
 is true put "kv/leader?acquire=$held" n3
-soon has 'n3 +[^ ]+ +alive' regrow members
+soon has 'n3 +[^ ]+ +alive' regrow serf members
 get "kv/leader?index=$(index kv/leader)" >woken &
 watcher=$!
 

@@ -60,6 +60,16 @@ const FREE: [&str; 18] = [
     "why",
 ];
 
+/// The ends of the differences that users gain from. Each has an upgrade step in the changelog.
+const INTENDED: [&str; 6] = [
+    r#"process.user was null and is "unprivileged""#,
+    r#"and `sandbox: false` keeps it so"]"#,
+    r#"and `--sandbox=false` keeps it so"]"#,
+    r#"blog","verb":"update","fields":["buffer: (default) → requests","forwarded_headers: (default) → full"]}]"#,
+    r#"-web","verb":"update","fields":["buffer: (default) → requests","forwarded_headers: (default) → full"]}]"#,
+    r#"deploy -C wiki --json.answer[0].verdict was "unchanged" and is "deployed""#,
+];
+
 /// What stands in a recording for a value that differs from run to run.
 const ANY: &str = "(any)";
 
@@ -150,7 +160,6 @@ fn ask_first() -> Session {
         &["explain", "group/web"],
         &["events", "--object", "instance/web-0"],
         &["logs", "web-0"],
-        &["members"],
         &["job", "ls"],
         &["job", "show", "hello"],
         &["job", "show", "steps"],
@@ -176,6 +185,7 @@ fn ask_first() -> Session {
     ] {
         s.cli(words);
     }
+    s.cli_as("members", &["serf", "members"]);
     let run = s.cli(&["job", "runs", "hello"])[0]["id"].as_str().expect("a run").to_owned();
     s.cli_as("job status RUN", &["job", "status", &run]);
     s.cli_as("job logs RUN", &["job", "logs", &run]);
@@ -315,9 +325,6 @@ fn ask_third() -> Session {
         ("ARCHIVE", archive.as_os_str()),
         ("RESPONSES", responses.as_os_str()),
     ];
-    if is_recording(THIRD) && !archive.exists() {
-        script::run("released/apps_record.sh", 1, &[], &variables);
-    }
     script::run("released/apps_store.sh", 1, &[], &variables);
     let about_apps: Map<String, Value> = serde_json::from_str(&session.cluster.read("responses.json")).expect("JSON");
     session.answers.extend(about_apps);
@@ -388,6 +395,7 @@ fn check(commit: &str, ask_all: fn() -> Session) {
     assert!(recorded.as_object().is_some_and(|all| all.len() > 80), "the recording says little");
     let mut found = Vec::new();
     lacks("", &recorded, &now, &mut found);
+    found.retain(|difference| !INTENDED.iter().any(|end| difference.ends_with(end)));
     assert!(found.is_empty(), "programs that rely on this would break:\n{}", found.join("\n"));
 }
 

@@ -5,6 +5,13 @@
 # shellcheck source=tests/released/apps_lib.sh
 . "$REPOSITORY/tests/released/apps_lib.sh"
 
+unpack_archive() {
+    tar -xzf "$ARCHIVE"
+    docker load <image.tar
+    docker volume create wiki_pages
+    cp -a pages/. /var/lib/docker/volumes/wiki_pages/_data
+}
+
 mkdir -p /var/lib/docker /opt/prod docker prod
 mount -t tmpfs none /dev/shm
 mount --bind docker /var/lib/docker

@@ -18,22 +18,20 @@ ask_api() { # PATH
     curl -fsS "127.0.0.1:8500$1" | jq --arg name "with apps: GET $1" '{($name): .}' >>responses
 }
 
-tar -xzf "$ARCHIVE"
-docker load <image.tar
-docker volume create wiki_pages
-cp -a pages/. /var/lib/docker/volumes/wiki_pages/_data
+unpack_archive
 agent 1 --master-key master.key
+soon is 16 regrow kv get /regrow/format
 soon is two page site
 soon is 'swordfish swordfish' page wiki
 soon is 'post post' page blog
 has 'Nothing to do' regrow apply --wait 1m
 lacks unknown_records regrow status --json
-[ -n "${REGROW_RECORD:-}" ] || is 'blog-0 wiki-web-0' adopted
+is 'blog-0 wiki-web-0' adopted
 
 ask deploy ls
 ask deploy diff blog
-ask deploy back site --dry-run
-ask deploy back wiki --dry-run
+ask rollback --app site --dry-run
+ask rollback --app wiki --dry-run
 ask deploy -C site --dry-run
 ask deploy -C wiki --dry-run
 ask secret ls
@@ -46,7 +44,7 @@ done
 ask_record observed/data/blog-0
 ask_record observed/data/wiki-web-0
 
-regrow deploy back site --wait 1m
+regrow rollback --app site
 is one page site
 ask deploy -C wiki
 is 'swordfish swordfish' page wiki

@@ -4,7 +4,7 @@
 //!
 //!     REGROW_PROGRAM=$(scripts/build-release.sh COMMIT) REGROW_RECORD=COMMIT make t T=released::
 //!
-//! The store of the third release is recorded only if its archive is missing.
+//! The scripts fit the last release. To record an earlier one again, use the tests of its own commit.
 
 mod answers;
 mod store;

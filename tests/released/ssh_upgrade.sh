@@ -1,5 +1,5 @@
 #!/bin/bash
-# `node upgrade` pauses a cluster of the release OLD while its agents restart, and leaves the pause of an operator alone.
+# `node upgrade` names the changes that concern a cluster of the release OLD. The store is migrated after the last node.
 # shellcheck source=tests/cluster/machines.sh
 . "$REPOSITORY/tests/cluster/machines.sh"
 
@@ -9,14 +9,17 @@ strip -o old "$OLD"
 echo '{cluster: shop, groups: {web: {command: [busybox, sleep, "600"], size: 4}}}' >regrow.yaml
 ./old apply --wait 1m
 instances() { pids 2 busybox && pids 3 busybox; }
-pause_reason() { regrow status --json | jq -r .paused; }
+mkdir site
+echo 'worker: exec sleep 600' >site/Procfile
+./old deploy -C site
+has 'earlier release.*node upgrade' exits 3 regrow deploy -C site
 before=$(instances)
 
+has 'deploy/site: edition 1.*group/web: the next .apply. restarts it' regrow node upgrade --dry-run
 regrow node upgrade n3
-has 'node upgrade. restarts an agent' regrow events
-is null pause_reason
-
-regrow pause freeze
+exits 4 inside 3 'regrow kv get /regrow/format'
 regrow node upgrade
-is freeze pause_reason
+soon is 16 inside 3 'regrow kv get /regrow/format'
 is "$before" instances
+has 'is unchanged' regrow deploy -C site
+has 'another release than the cluster' exits 2 ./old deploy -C site

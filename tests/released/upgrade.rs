@@ -1,7 +1,7 @@
-//! Three nodes of an earlier release are upgraded one by one, while requests go through each one's HAProxy and keys are written.
+//! Three nodes of the last release are upgraded one by one, while requests go through each one's HAProxy and keys are written.
 //! Then the cluster gets its first worker.
 
-use super::{SECOND, THIRD, build, set_secret};
+use super::{FOURTH, build, set_secret};
 use crate::support::hosts::{Hosts, shop, write_shop};
 use crate::support::needs::{DOCKER, NAMESPACES, SCRIPT, SSHD, WEB};
 use crate::support::{Cluster, instances, script, until};
@@ -15,10 +15,11 @@ const WORKER: u8 = 4;
 
 /// More groups for the shop, and a job. `VERSION` changes with each upgrade.
 const MORE: &str = r#"  db:
+    user: root
     data: [db]
     environment: {PASSWORD: {secret: db}}
     command: [sh, -c, 'echo "$PASSWORD" >> db/rows; echo begun; exec sleep 3000']
-  worker: {size: 3, command: [sh, -c, "exec sleep 3000", VERSION]}
+  worker: {size: 3, user: root, command: [sh, -c, "exec sleep 3000", VERSION]}
 jobs:
   hello: {exec: {command: [echo, hello]}}
 templates:
@@ -70,6 +71,7 @@ impl Fleet {
 
     fn apply(&self, host: u8, version: &str) {
         let spec = shop(3).replace("templates:\n", &MORE.replace("VERSION", version));
+        let spec = spec.replace("    command: [python3", "    user: root\n    command: [python3");
         std::fs::write(self.site.join("regrow.yaml"), spec).expect("written");
         self.ok(host, &["apply", "--wait", "120s"]);
     }
@@ -101,33 +103,22 @@ fn fleet(program: &Path, site: PathBuf) -> Fleet {
 }
 
 #[test]
-fn from_the_last_release() {
-    needs!(NAMESPACES, WEB, "curl", "git");
-    upgrade_under_load(THIRD);
-}
-
-#[test]
-#[ignore = "make soak: it builds one more release"]
-fn from_the_second_release() {
-    needs!(NAMESPACES, WEB, "curl", "git");
-    upgrade_under_load(SECOND);
-}
-
-#[test]
 fn with_apps_from_the_last_release() {
     needs!(SCRIPT, DOCKER, "git", "haproxy", "wrk");
-    script::run("released/apps_upgrade.sh", 5, &[], &[("OLD", build(THIRD).as_ref())]);
+    script::run("released/apps_upgrade.sh", 5, &[], &[("OLD", build(FOURTH).as_ref())]);
 }
 
 #[test]
 fn over_ssh_from_the_last_release() {
     needs!(SCRIPT, SSHD, "busybox", "etcd", "haproxy", "strip", "sudo");
-    script::run("released/ssh_upgrade.sh", 3, &[], &[("OLD", build(THIRD).as_ref())]);
+    script::run("released/ssh_upgrade.sh", 3, &[], &[("OLD", build(FOURTH).as_ref())]);
 }
 
-fn upgrade_under_load(release: &str) {
+#[test]
+fn from_the_last_release() {
+    needs!(NAMESPACES, WEB, "curl", "git");
     let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    let old = build(release);
+    let old = build(FOURTH);
     let folder = tempfile::tempdir().expect("a folder");
     let mut fleet = fleet(Path::new(&old), folder.path().join("site"));
     set_secret(fleet.command(1, &["secret", "set", "db"]), "swordfish");
@@ -161,14 +152,7 @@ fn upgrade_under_load(release: &str) {
         for asked in HOSTS {
             assert_eq!(fleet.pids(asked), pids, "after the upgrade of n{host}, on n{asked}");
         }
-        // The second release has no tokens for single jobs, so they are refused until its last node is upgraded.
-        let create_token = ["token", "create", &format!("of-n{host}"), "--role", "reader", "--job", "hello"];
-        if release == SECOND && host != 3 {
-            let refused = fleet.command(host, &create_token).output().expect("it runs");
-            assert!(String::from_utf8_lossy(&refused.stderr).contains("n3 (0.1.0)"), "{refused:?}");
-        } else {
-            fleet.ok(host, &create_token);
-        }
+        fleet.ok(host, &["token", "create", &format!("of-n{host}"), "--role", "reader", "--job", "hello"]);
     }
 
     let keys = fleet.agent(WORKER).path("data/keys").display().to_string();

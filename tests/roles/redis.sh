@@ -3,6 +3,7 @@
 # Two primaries get no connections.
 # shellcheck source=tests/workers/lib.sh disable=SC2016,SC2119
 . "$REPOSITORY/tests/workers/lib.sh"
+let_groups_write
 
 REGROW_DNS=127.0.0.1:8600 own_node 1
 worker 2

@@ -1,11 +1,11 @@
 #!/bin/bash
-# In edition 2, slow clients hold no worker. The buffer has limits, outlives the agent, and fails without losing a request.
+# Slow clients hold no worker. The buffer has limits, outlives the agent, and fails without losing a request.
 # shellcheck source=tests/routes/lib.sh
 . "$REPOSITORY/tests/routes/lib.sh"
 
 mkdir -p n1/proxy-buffer/bodies
 mount -t tmpfs -o size=80m tmpfs n1/proxy-buffer/bodies
-agent 1 --edition 2
+agent 1
 cat >regrow.yaml <<END
 cluster: shop
 groups:

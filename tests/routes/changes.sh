@@ -2,6 +2,7 @@
 # No change loses a request over HTTPS: neither those of wrk, nor slow ones, nor a websocket. Host 3 has the authority and the clients.
 # shellcheck source=tests/routes/lib.sh
 . "$REPOSITORY/tests/routes/lib.sh"
+let_groups_write
 
 authority 3 60
 regrow secret new-key master.key

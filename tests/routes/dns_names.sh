@@ -45,7 +45,7 @@ groups:
 routes:
   wiki-web: {allow: [10.77.0.1]}
 END
-has 'https://blog.apps.example.com' sh -c 'cd blog && regrow deploy 2>&1'
+has 'https://blog.apps.example.com' sh -c 'cd blog && regrow deploy --build local 2>&1'
 soon is 200 curl -sS -o /dev/null -w '%{http_code}' https://blog.apps.example.com
 (cd wiki && regrow deploy --as staging)
 copy=$(regrow route ls | grep -oP 'https://\S*staging\S*.apps.example.com')
@@ -56,7 +56,7 @@ is 1 points_to anything.apps
 is '' dig +short _acme-challenge.apps.example.com TXT
 
 echo "--- a default name that is removed does not return"
-(cd blog && regrow domain rm blog.apps.example.com && touch new && regrow deploy)
+(cd blog && regrow domain rm blog.apps.example.com && touch new && regrow deploy --build local)
 lacks blog.apps regrow route ls
 
 echo "--- a customer's domain that points nowhere fails its route, and not the cluster"

@@ -2,6 +2,7 @@
 # Calls, TCP routes and websockets to a hung instance or a lost node are closed, also in an old HAProxy process. A drain closes none.
 # shellcheck source=tests/routes/lib.sh
 . "$REPOSITORY/tests/routes/lib.sh"
+let_groups_write
 
 regrow secret new-key master.key
 for host in 1 2 3; do member $host --address "10.77.0.$host"; done

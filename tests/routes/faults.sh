@@ -2,6 +2,7 @@
 # Each fault on a node or in a spec is named with what to do, and the route `web` goes on serving.
 # shellcheck source=tests/routes/lib.sh
 . "$REPOSITORY/tests/routes/lib.sh"
+let_groups_write
 
 apply() { # LINE…: the spec with these lines below `routes`
     printf '%s\n' 'cluster: shop' groups: \

@@ -2,6 +2,7 @@
 # A POST is never sent twice, neither by the proxy nor by a client, and it meets no connection that the app is closing.
 # shellcheck source=tests/routes/lib.sh
 . "$REPOSITORY/tests/routes/lib.sh"
+let_groups_write
 
 agent 1
 cat >regrow.yaml <<END
@@ -15,7 +16,7 @@ regrow apply --wait 1m
 regrow proxy ca >roots.pem
 
 fails_once() { # STATUS URL FLAG…: as the second request of a connection, which a client repeats if that is closed
-    : >posts
+    install -m 666 /dev/null posts
     has "web-.*$1" get "${2%/*}" "$2" -d body "${@:3}"
     is $'body\nbody' cat posts
 }

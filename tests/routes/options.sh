@@ -2,6 +2,7 @@
 # The keys for sticky sessions, responses, logins and HTTPS to a service do what the guide says.
 # shellcheck source=tests/routes/lib.sh
 . "$REPOSITORY/tests/routes/lib.sh"
+let_groups_write
 
 regrow secret new-key master.key
 for host in 1 2; do member $host --address 10.77.0.$host; done
@@ -12,7 +13,7 @@ cluster: shop
 groups:
   web: {command: [python3, app.py], size: 3, check: /up, domain: shop.test}
   login: {command: [python3, login.py], domain: login.test}
-  secure: {command: [python3, login.py, inner.pem, inner.key], domain: secure.test}
+  secure: {command: [python3, login.py, inner.pem, inner.key], user: root, domain: secure.test}
 routes:
   web: {sticky: true, buffer: requests}
   secure: {protocol: https}

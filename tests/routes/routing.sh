@@ -2,6 +2,7 @@
 # Each key of a route does what the guide says, and the traffic can be seen. Host 2 is a trusted load balancer.
 # shellcheck source=tests/routes/lib.sh
 . "$REPOSITORY/tests/routes/lib.sh"
+let_groups_write
 
 agent 1
 regrow secret new-key master.key

@@ -3,6 +3,7 @@
 # lines and answers are searched. The store is not encrypted as a whole, so that the search sees into it.
 # shellcheck source=tests/support/lib.sh
 . "$REPOSITORY/tests/support/lib.sh"
+let_groups_write
 
 mark=$(openssl rand -hex 9)
 put() { echo "$mark-$2" | regrow secret set "$1"; }

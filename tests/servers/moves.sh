@@ -66,7 +66,7 @@ databases: {db: postgres}
 groups:
   web: {command: [python3, -m, http.server, "${PORT}"], size: 2, domain: shop.test}
 END
-regrow deploy --yes
+regrow deploy
 patiently is_whole
 sql 'create table moves (node text)'
 

@@ -1,5 +1,5 @@
 #!/bin/bash
-# A budget without a scope gets a note. With `scope: cluster`, a budget of 1 stops one instance of three groups.
+# With `scope: cluster`, a budget of 1 stops one instance of three groups.
 # shellcheck source=tests/support/lib.sh
 . "$REPOSITORY/tests/support/lib.sh"
 
@@ -11,14 +11,12 @@ running() { regrow status --json | jq '[.groups[].instances[] | select(.pid)] | 
 
 agent 1
 spec '' 1
-lacks budget regrow apply
+regrow apply
 soon is 3 running
-spec 'changes: 1, per: 1h' 1
-has 'Note: .*counts for each group; add .scope: cluster' regrow apply
 spec 'changes: 1, per: 1h, scope: cluster' 0
-lacks Note regrow apply
+regrow apply
 soon has "the cluster's budget of 1 changes in 1h is used up" regrow status
 soon is 2 running
 spec 'changes: 1, per: 1h, scope: group' 0
-lacks Note regrow apply
+regrow apply
 soon is 0 running

@@ -144,7 +144,9 @@ fn each_node_with_a_member_may_fail() {
     }
 
     fleet.kill(2);
-    until("its failure is noticed", || fleet.run(&["members", "--status", "failed"]).contains("n2").then_some(()));
+    until("its failure is noticed", || {
+        fleet.run(&["serf", "members", "--status", "failed"]).contains("n2").then_some(())
+    });
     // An order in the moment in which etcd elects another leader is refused, and given again.
     let removed = || fleet.run(&["node", "remove", "n2"]).contains("Node n2 has left the cluster").then_some(());
     until("n2 is removed", removed);

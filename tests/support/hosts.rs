@@ -21,6 +21,7 @@ groups:
   proxy:
     placement: {{per_node: 1}}
     command: [haproxy, -W, -db, -f, run/haproxy.cfg]
+    user: root
     port: 8080
     after: [template/haproxy]
 templates:

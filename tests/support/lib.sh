@@ -34,6 +34,10 @@ member() { # HOST FLAG…: an agent of a cluster whose store is on host 1
     agent "$1" --insecure --gossip "10.77.0.$1:7946" "${store[@]}" "${@:2}"
 }
 
+let_groups_write() { # Into the test's folder: they run as an unprivileged user
+    chmod 777 .
+}
+
 is() { # TEXT COMMAND…: it succeeds, and prints exactly this
     local printed
     printed=$("${2:?a command}" "${@:3}" 2>&1) || { echo "${*:2}: exited with $?, and printed '$printed'"; return 1; }

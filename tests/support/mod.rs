@@ -18,6 +18,7 @@ pub mod sshd;
 use serde_json::Value;
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::sync::LazyLock;
@@ -89,6 +90,8 @@ impl Cluster {
     /// A folder with nothing in it.
     pub fn empty() -> Cluster {
         let folder = tempfile::Builder::new().prefix("regrow-").tempdir().expect("a folder");
+        // Groups, servers and clients run as other users.
+        std::fs::set_permissions(folder.path(), PermissionsExt::from_mode(0o755)).expect("the folder is ours");
         let program = std::env::var_os("REGROW_PROGRAM").map_or_else(|| program().into(), PathBuf::from);
         Cluster { folder, ports: Ports::take(), program, agent: None }
     }

@@ -4,7 +4,6 @@ use super::Cluster;
 use super::hosts::Hosts;
 use std::ffi::OsStr;
 use std::fs::File;
-use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 /// Runs `tests/SCRIPT` in an empty folder. `installed` names folders of `scripts/install.sh` whose programs it calls.
@@ -15,8 +14,6 @@ pub fn run(script: &str, host_count: u8, installed: &[&str], variables: &[(&str,
     }
     let folder = Cluster::empty();
     let hosts = Hosts::make(host_count);
-    // Servers and clients run as other users.
-    std::fs::set_permissions(folder.path(""), PermissionsExt::from_mode(0o755)).expect("the folder is ours");
     let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let output = File::create(folder.path("output")).expect("a file");
     let mut shell = hosts.command(1, "bash");

@@ -52,10 +52,10 @@ printf 'FROM scratch\nCOPY sleep /\nCMD ["/sleep", "600"]\n' >shop/Dockerfile
 cp small/bin/sleep shop
 echo '{app: shop, groups: {built: {provider: docker, image: ., size: 2, init: true}}}' >shop/regrow.yaml
 with_docker 1 deploy
-is 'n1 n2' places built
+is 'n1 n2' places shop-built
 kill -STOP "$(<n2.pid)"
 with_docker 2 sh -c 'docker ps -aq | xargs docker rm -f && docker image prune -af'
 kill -CONT "$(<n2.pid)"
 soon has regrow-app with_docker 2 docker images
-regrow group scale built 3
+regrow group scale shop-built 3
 soon has . with_docker 2 docker ps -q

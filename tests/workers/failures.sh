@@ -31,14 +31,14 @@ groups:
     placement: {nodes: [role=worker]}
 END
 deploy
-is 'n4 n5' places web
+is 'n4 n5' places shop-web
 for host in 1 4 5; do soon has hunter2 via $host get -k https://shop.localhost; done
 echo '10.77.0.4 shop.localhost' >>hosts
 start_load 4 load https://shop.localhost
 echo 2 >shop/version
 deploy
-is 2 regrow shell web -- cat version
-before=$(group_pids web)
+is 2 regrow shell shop-web -- cat version
+before=$(group_pids shop-web)
 stop TERM n5
 worker 5
 
@@ -50,15 +50,15 @@ on "$lost" ip link set eth0 down
 # From here on, commands run on a host that has its link.
 regrow() { on $((lost % 3 + 1)) regrow "$@"; }
 for host in 4 5; do soon has "^[^$lost]\$" control_of $host; done
-soon has "n$lost .*failed" regrow members
-is "$before" group_pids web
+soon has "n$lost .*failed" regrow serf members
+is "$before" group_pids shop-web
 lacks 'node/n[45].*(fail|dead)|(fail|dead).*node/n[45]' all_events
 on "$lost" ip link set eth0 up
 end_load load
 
 echo "--- a worker is lost"
 power_off 5
-soon is 'n4 n4' places web
+soon is 'n4 n4' places shop-web
 worker 5
 soon has 'n5 +ready' regrow node ls
 has 'certificate of n5 is revoked' regrow node remove n5

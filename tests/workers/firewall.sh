@@ -8,10 +8,11 @@ own_node 1
 # With the long lease of a large fleet, both cases fit before its end.
 for number in $(seq 51); do etcd_as 1 2379 put "/regrow/desired/worker/absent-$number" '{"tags": {}}'; done
 worker 2
+cp "$REPOSITORY/examples/web/server.py" .
 cat >regrow.yaml <<END
 cluster: shop
 groups:
-  web: {command: [python3, $REPOSITORY/examples/web/server.py], size: 2, check: /}
+  web: {command: [python3, server.py], size: 2, check: /}
 END
 regrow apply
 soon is 'n1 n2' places web

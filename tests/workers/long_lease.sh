@@ -3,6 +3,7 @@
 # renewals, and stops before another node starts it when the worker is cut off.
 # shellcheck source=tests/workers/lib.sh
 . "$REPOSITORY/tests/workers/lib.sh"
+let_groups_write
 
 own_node 1
 for number in $(seq 51); do etcd_as 1 2379 put "/regrow/desired/worker/absent-$number" '{"tags": {}}'; done

@@ -29,7 +29,7 @@ pub(crate) struct Holder {
     pub(crate) node: String,
     /// The data folder's own id: tells a restart of an agent from another one of the same name.
     pub(crate) agent: String,
-    /// Tells a restart from an agent on a copy of the data folder. Release 0.1.0 wrote none.
+    /// Tells a restart from an agent on a copy of the data folder. `None`: that folder has the store.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) lock: Option<String>,
 }

@@ -174,7 +174,9 @@ async fn take_place(leadership: &mut Leadership, wait: &mut StoreWait<'_>) -> Re
                 claims -= 1;
                 tokio::time::sleep(STORE_PAUSE).await;
             }
-            Err(error @ LeadershipError::NameTaken(_)) => return Err(Failure::new(Code::Refused, error)),
+            Err(error @ (LeadershipError::NameTaken(_) | LeadershipError::NewerFormat(_))) => {
+                return Err(Failure::new(Code::Refused, error));
+            }
         }
     }
 }

@@ -16,6 +16,7 @@ use super::staged_commits;
 use super::store_contact::StoreContact;
 use crate::claim::{Holder, NameTaken, RENEWAL, extend_fence, found};
 use crate::inbox::Message;
+use crate::migration::{self, StoredFormat};
 use crate::store_contact::{LEASE, LEASE_SECONDS};
 use regrow_control::reconcile::Input;
 use regrow_model::key::{AGENTS, LEADER, Record};
@@ -40,6 +41,8 @@ const FAREWELL: Duration = Duration::from_secs(2);
 pub(super) enum LeadershipError {
     #[error(transparent)]
     NameTaken(NameTaken),
+    #[error("a later release of Regrow has migrated the store to format {0}\n  install that release on this node")]
+    NewerFormat(u32),
     /// The store cannot be asked. Retryable, as its own error says.
     #[error(transparent)]
     Store(#[from] Error),
@@ -87,7 +90,11 @@ impl Leadership {
     /// agent leads.
     pub(super) async fn begin(&mut self) -> Result<Option<Revision>, LeadershipError> {
         self.lead = None;
-        let first_write = crate::new_permissions::initialise(&self.store).await?;
+        let first_write = match migration::stored_format(&*self.store).await? {
+            StoredFormat::Unused(write) => Some(write),
+            StoredFormat::Known => None,
+            StoredFormat::Newer(number) => return Err(LeadershipError::NewerFormat(number)),
+        };
         let asked = Instant::now();
         let granted = self.store.lease_grant(LeaseGrantRequest { id: LeaseId::NONE, ttl: LEASE_SECONDS }).await?;
         self.lease.set(granted.id);
@@ -138,7 +145,7 @@ impl Leadership {
                 () = inbox.closed() => return,
             };
             match &result {
-                Ok(()) | Err(LeadershipError::NameTaken(_)) => contact.record(None),
+                Ok(()) | Err(LeadershipError::NameTaken(_) | LeadershipError::NewerFormat(_)) => contact.record(None),
                 Err(LeadershipError::Store(error)) => contact.record(Some(error.to_string())),
             }
             match result {
@@ -154,7 +161,7 @@ impl Leadership {
                     }
                     lost = true;
                 }
-                Err(error @ LeadershipError::NameTaken(_)) => {
+                Err(error @ (LeadershipError::NameTaken(_) | LeadershipError::NewerFormat(_))) => {
                     tracing::error!("{error}");
                     let _ = inbox.send(Message::Leave).await;
                     return;
@@ -175,7 +182,7 @@ impl Leadership {
     /// For an agent that ends while its instances go on: others may lead at once, and the node's record says that it is
     /// away and not dead. The next agent takes it from there; without one the lease ends by itself.
     pub(super) async fn rest(store: &dyn Store, lease: &Lease, node: Name, record: Node) {
-        let record = Record::Node(node, Node { away: true, ..record });
+        let record = Record::Node(node, Box::new(Node { away: true, ..record }));
         let put = PutRequest::new(record.key().to_string(), record.to_json());
         let put = PutRequest { lease: lease.get(), ..put };
         let led = Compare::new(LEADER, CompareOp::Equal, CompareTarget::Lease(lease.get()));
@@ -234,7 +241,7 @@ impl Leadership {
 
     /// Puts the node's record under the lease, on a condition.
     async fn record_node(&self, compare: Vec<Compare>) -> Result<(), Error> {
-        let record = Record::Node(self.node.clone(), self.record.clone());
+        let record = Record::Node(self.node.clone(), Box::new(self.record.clone()));
         let put = PutRequest::new(record.key().to_string(), record.to_json());
         let success = vec![Op::Put(PutRequest { lease: self.lease.get(), ..put })];
         self.store.txn(TxnRequest { compare, success, failure: Vec::new() }).await.map(drop)

@@ -43,7 +43,7 @@ mod lookups;
 mod member_keys;
 mod memory;
 mod metrics;
-pub mod new_permissions;
+pub mod migration;
 mod node_address;
 pub mod other_agents;
 pub mod output;

@@ -14,7 +14,6 @@ use regrow_control::status::hosts::ClusterHosts;
 use regrow_control::status::usage::Usage;
 use regrow_control::status::{self, Drained, Status};
 use regrow_model::desired::StoreMember;
-use regrow_model::feature::Feature;
 use regrow_model::secret::Placeholder;
 use regrow_model::spec::Encrypt;
 use regrow_model::{Kind, Name, Plan, Ref};
@@ -104,13 +103,6 @@ impl Agent {
             answer.warnings = warnings;
             Ok(answer)
         })
-    }
-
-    /// Refuses a feature that the agent of some node lacks.
-    pub fn require(&self, feature: Feature) -> BoxFuture<'_, Result<(), AgentError>> {
-        Box::pin(
-            async move { self.inspect(move |it| apply::require(it.view(), feature)).await?.map_err(|it| order(&it)) },
-        )
     }
 
     /// The effect that draining a node would have on each instance there.

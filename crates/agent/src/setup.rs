@@ -115,6 +115,7 @@ impl Setup {
         };
         tasks.extend([backups::task(agent), usage::task(agent), secrets::keyring_task(agent, &direct.hosted)]);
         tasks.extend(members.tasks());
+        tasks.push(crate::migration::task(agent));
         tasks.extend(agent.shares_keys.then(|| crate::issued::task(agent)));
         if let Some((gossip, folder)) = agent.gossip.as_ref().zip(self.settings.keys.as_ref()) {
             tasks.extend(crate::expulsion::tasks(agent, gossip, folder, &self.settings.access));

@@ -100,8 +100,9 @@ impl ListeningAgent {
         let Urls { http, etcd } = listeners.urls.clone();
         let record = Node {
             address: address.to_string(),
+            other_addresses: regrow_node::interface::addresses_beside(address),
             version: env!("CARGO_PKG_VERSION").to_owned(),
-            features: regrow_model::feature::Feature::known(),
+            features: regrow_model::migration::announced_features(),
             since: now(),
             away: false,
             tags: settings.tags(),
@@ -112,6 +113,7 @@ impl ListeningAgent {
             capacity: regrow_node::doctor::capacity(),
             worker: direct.is_none(),
             unprivileged: !regrow_node::links::is_privileged(),
+            user: regrow_node::owner::non_root_name(),
             architecture: Some(regrow_node::architecture()),
         };
         let data_slots = world.data_slots().unwrap_or_else(|error| {

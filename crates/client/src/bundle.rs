@@ -26,9 +26,6 @@ pub fn read(path: &Path) -> Result<Bundle, Failure> {
     let real = named.canonicalize().map_err(|error| missing(path, &error))?;
     let files = files(path)?;
     let spec = parse(path, &files, None)?;
-    if let Some(note) = spec.governor.budget.scope_note() {
-        say(format!("Note: {note}."));
-    }
     let sources = template_sources(&spec, &real)?;
     let text = |folder: &Path| folder.to_str().map(str::to_owned).ok_or_else(|| not_utf8(folder));
     let real_root = if real == named { None } else { Some(text(&real)?) };

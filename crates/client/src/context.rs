@@ -8,7 +8,6 @@ use crate::exit::{Code, Failure, say};
 use crate::keys::{CA, CLIENT, CLIENT_KEY, Folder};
 use crate::ssh::Ssh;
 use regrow_model::Name;
-use regrow_model::app::Edition;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -71,12 +70,6 @@ pub struct ClusterInfo {
     /// Whether it is a worker.
     #[serde(default)]
     pub worker: bool,
-    /// Whether all nodes have a release with workers.
-    #[serde(default)]
-    pub takes_workers: bool,
-    /// The cluster's edition.
-    #[serde(default)]
-    pub edition: Edition,
     /// The UDP port of its private network, if that is on.
     #[serde(default)]
     pub private_port: Option<u16>,

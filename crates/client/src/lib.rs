@@ -16,7 +16,6 @@ pub mod go_flags;
 pub mod host;
 pub mod imported;
 pub mod keys;
-pub mod new_permission;
 pub mod node;
 pub mod plan;
 pub mod progress;

@@ -120,14 +120,8 @@ impl Cluster {
             why: String::new(),
             history: Vec::new(),
         };
-        let record = Node {
-            address,
-            since,
-            away: number == 0,
-            features: regrow_model::feature::Feature::known(),
-            ..Node::default()
-        };
-        self.write([Record::Node(node.clone(), record), Record::Member(node.clone(), Box::new(member))]);
+        let record = Node { address, since, away: number == 0, ..Node::default() };
+        self.write([Record::Node(node.clone(), Box::new(record)), Record::Member(node.clone(), Box::new(member))]);
         self.run(1);
         self.peers.by_name.insert(node, peer);
         self.feed([Input::Members(self.peers.clone())]);

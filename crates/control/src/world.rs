@@ -88,6 +88,7 @@ impl World {
             health: Health::default(),
             salt: 0,
         };
+        world.view.put(Record::Format(regrow_model::format::CURRENT), world.view.revision);
         world.node("n1", json!({}));
         world
     }
@@ -101,7 +102,7 @@ impl World {
             tags: serde_json::from_value(tags).expect("tags"),
             ..observed::Node::default()
         };
-        self.put(Record::Node(name(node), record));
+        self.put(Record::Node(name(node), Box::new(record)));
     }
 
     /// Several nodes, `n1` and so on.
@@ -448,7 +449,7 @@ impl World {
         self.view.halt = None;
         let before = &self.view.nodes[&name("n1")].value;
         let node = observed::Node { since: self.now, ..observed::Node::clone(before) };
-        self.put(Record::Node(name("n1"), node));
+        self.put(Record::Node(name("n1"), Box::new(node)));
         for (id, seen) in BTreeMap::clone(&self.view.instances) {
             let there = self.processes.get(&id).is_some_and(|(life, _)| *life == seen.incarnation);
             if seen.phase == Phase::Running && !there {

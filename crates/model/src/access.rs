@@ -73,8 +73,10 @@ impl FromStr for Role {
 pub enum LocalUsers {
     /// Nothing but ask whether it is alive.
     Nothing,
-    /// See the status and use keys outside Regrow's own, as with an etcd that has no users.
+    /// See the status and the services.
     #[default]
+    Status,
+    /// The same, and use keys outside Regrow's own, as with an etcd that has no users.
     Keys,
     /// The same, and register endpoints with checks that run no programs.
     Services,
@@ -86,6 +88,7 @@ impl fmt::Display for LocalUsers {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(match self {
             LocalUsers::Nothing => "none",
+            LocalUsers::Status => "status",
             LocalUsers::Keys => "keys",
             LocalUsers::Services => "services",
             LocalUsers::As(role) => role.as_str(),
@@ -98,12 +101,13 @@ impl FromStr for LocalUsers {
     fn from_str(text: &str) -> Result<LocalUsers, String> {
         match text {
             "none" => Ok(LocalUsers::Nothing),
+            "status" => Ok(LocalUsers::Status),
             "keys" => Ok(LocalUsers::Keys),
             "services" => Ok(LocalUsers::Services),
             role => role
                 .parse()
                 .map(LocalUsers::As)
-                .map_err(|_| format!("`{text}` is not none, keys, services, reader, operator or admin")),
+                .map_err(|_| format!("`{text}` is not none, status, keys, services, reader, operator or admin")),
         }
     }
 }
@@ -481,7 +485,7 @@ mod tests {
     /// What the agent's flag takes is what it shows.
     #[test]
     fn local_users_read_back() {
-        for word in ["none", "keys", "reader", "operator", "admin"] {
+        for word in ["none", "status", "keys", "reader", "operator", "admin"] {
             assert_eq!(word.parse::<LocalUsers>().expect("a word").to_string(), word);
         }
         assert!("root".parse::<LocalUsers>().is_err());

@@ -15,9 +15,12 @@ use std::net::SocketAddr;
 pub struct Node {
     /// The address that its instances serve on.
     pub address: String,
+    /// The further addresses of that network interface. Its connections to other nodes can come from them.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub other_addresses: BTreeSet<std::net::IpAddr>,
     /// Regrow's version there.
     pub version: String,
-    /// What its agent can do: names of [`crate::feature::Feature`]s, also of later releases.
+    /// See [`crate::migration::announced_features`].
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub features: BTreeSet<String>,
     /// When its agent last started.
@@ -49,7 +52,10 @@ pub struct Node {
     /// Its agent may not change the node's network: it lacks `CAP_NET_ADMIN`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unprivileged: bool,
-    /// As `uname -m` prints it. `None`: its agent is older than 0.3.0.
+    /// The user of its agent. `None`: root.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub user: Option<String>,
+    /// As `uname -m` prints it. `None`: unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub architecture: Option<String>,
 }
@@ -667,7 +673,7 @@ pub enum WorldErrorKind {
     Unavailable,
     /// The image of a container is not on the node.
     NoImage,
-    /// The data of an instance is not its own, current data. It is stored as `not-found`, which earlier releases can read.
+    /// The data of an instance is not its own, current data. An [`Instance`] stores it as `awaits_data`.
     WrongData,
     /// It answered, and the answer was no.
     Refused,

@@ -8,6 +8,9 @@ use crate::spec::{Limits, Logs};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
+/// The user of a group or a script that has no sandbox and names no user. It has no account on the nodes.
+pub const UNPRIVILEGED_USER: &str = "unprivileged";
+
 /// What to run and how. All `${…}` are replaced, all paths absolute.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Process {

@@ -27,6 +27,7 @@ mod handler;
 pub mod haproxy;
 pub mod host_keys;
 pub mod http;
+pub mod interface;
 pub mod links;
 mod logs;
 pub mod lookup;

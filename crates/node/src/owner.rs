@@ -3,10 +3,17 @@
 use crate::error::error;
 use nix::unistd::{Gid, Group, Uid, User};
 use regrow_model::observed::{WorldError, WorldErrorKind};
-use regrow_model::process::Process;
+use regrow_model::process::{Process, UNPRIVILEGED_USER};
+
+/// The id of [`UNPRIVILEGED_USER`] and of its group. Neither Debian nor systemd assigns it, and a container's 65,536 ids include it.
+/// `nobody` would share the secrets of instances with other programs.
+const UNPRIVILEGED_ID: u32 = 65_520;
 
 /// A user by name or number.
 pub fn user(name: &str) -> Result<User, WorldError> {
+    if name == UNPRIVILEGED_USER {
+        return Ok(unprivileged());
+    }
     let found = match name.parse() {
         Ok(number) => User::from_uid(Uid::from_raw(number)),
         Err(_) => User::from_name(name),
@@ -16,6 +23,11 @@ pub fn user(name: &str) -> Result<User, WorldError> {
         Ok(None) => Err(error(WorldErrorKind::NotFound, format!("there is no user `{name}` on this machine"))),
         Err(source) => Err(error(WorldErrorKind::Other, format!("cannot look up user `{name}`: {source}"))),
     }
+}
+
+/// The name of this process's user. `None`: it is root.
+pub fn non_root_name() -> Option<String> {
+    (!Uid::effective().is_root()).then(|| unprivileged().name)
 }
 
 /// The id of the user that a process runs as; `None`: the agent's.
@@ -37,6 +49,25 @@ pub fn ids(owner: &str) -> Result<(Uid, Gid), WorldError> {
             Ok((uid, group(group_name)?))
         }
     }
+}
+
+/// An agent that is not root has only its own user.
+fn unprivileged() -> User {
+    let without_account = User {
+        name: UNPRIVILEGED_USER.to_owned(),
+        passwd: Default::default(),
+        uid: UNPRIVILEGED_ID.into(),
+        gid: UNPRIVILEGED_ID.into(),
+        gecos: Default::default(),
+        dir: "/nonexistent".into(),
+        shell: "/bin/sh".into(),
+    };
+    let (uid, gid) = (Uid::effective(), Gid::effective());
+    if uid.is_root() {
+        return without_account;
+    }
+    let account = User::from_uid(uid).ok().flatten();
+    User { uid, gid, ..account.unwrap_or(without_account) }
 }
 
 fn group(name: &str) -> Result<Gid, WorldError> {

@@ -32,8 +32,6 @@ pub(crate) enum Command {
     Kv(Box<regrow_etcd_api::cli::kv::Kv>),
     Store(Box<regrow_etcd_api::cli::store::Store>),
     Serf(regrow_serf::cli::Serf),
-    #[command(flatten)]
-    OldSerf(regrow_serf::cli::Command),
 }
 
 impl Command {
@@ -62,7 +60,6 @@ impl Command {
             Command::Kv(command) => command.run(target).await,
             Command::Store(command) => command.run(target).await,
             Command::Serf(command) => command.run(target).await,
-            Command::OldSerf(command) => command.run(target).await,
         }
     }
 }

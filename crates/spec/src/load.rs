@@ -20,13 +20,13 @@ pub struct SourceFile {
     pub text: String,
 }
 
-/// The spec of an app, before the defaults of its edition.
+/// The spec of an app, before the defaults that only apps get.
 pub struct AppSpec {
     /// For a copy, with the keys of `copies`.
     pub spec: Spec,
     /// For a copy, the spec without those keys.
     pub original: Option<Spec>,
-    /// The groups to which [`regrow_model::app::Rules::surge`] applies.
+    /// The groups that run an additional instance during an update.
     pub may_surge: BTreeSet<Name>,
 }
 

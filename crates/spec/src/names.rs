@@ -4,7 +4,9 @@
 
 use regrow_model::app::{AppSettings, Prefix};
 use regrow_model::limits::GROUP_NAME_LENGTH_MAX;
-use regrow_model::spec::{EnvironmentValue, Group, Job, LinkVariable, Route, Spec, Template, inline_secret};
+use regrow_model::spec::{
+    EnvironmentValue, Group, Job, LinkVariable, MachineGroup, Route, Spec, Template, inline_secret,
+};
 use regrow_model::{Kind, Name, Ref};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -33,8 +35,6 @@ pub enum NamingError {
     Foreign(Ref),
     #[error("the service `{short}` of this app is `{full}` in templates: write `services['{full}']`")]
     InTemplate { short: Name, full: Name },
-    #[error("group/{0} has cloud machines; in edition 2 they belong in the cluster's own spec")]
-    Machines(Name),
 }
 
 /// The names of one spec.
@@ -48,7 +48,7 @@ pub struct Resolver<'a> {
 impl Naming<'_> {
     fn full(&self, name: &str, kept: &BTreeSet<String>) -> String {
         let global = self.prefix.global(name);
-        if self.settings.rules.local_names && !kept.contains(&global) { self.prefix.local(name) } else { global }
+        if kept.contains(&global) { global } else { self.prefix.local(name) }
     }
 
     fn object(&self, name: &Name) -> Result<Name, NamingError> {
@@ -70,11 +70,9 @@ impl Naming<'_> {
 impl<'a> Resolver<'a> {
     /// Finds the full names of a spec's objects.
     pub fn new(spec: &Spec, naming: Naming<'a>) -> Result<Resolver<'a>, NamingError> {
-        if let Some(group) = spec.machine_groups.keys().next().filter(|_| naming.settings.rules.local_names) {
-            return Err(NamingError::Machines(group.clone()));
-        }
         let of = |kind| move |name| Ref::new(kind, name);
         let objects = (spec.groups.keys().map(of(Kind::Group)))
+            .chain(spec.machine_groups.keys().map(of(Kind::Group)))
             .chain(spec.services.keys().map(of(Kind::Service)))
             .chain(spec.routes.keys().map(of(Kind::Route)))
             .chain(spec.templates.keys().map(of(Kind::Template)))
@@ -90,9 +88,7 @@ impl<'a> Resolver<'a> {
             own.insert(object, full);
         }
         let resolver = Resolver { naming, own, external: spec.external.iter().cloned().collect() };
-        if naming.settings.rules.local_names {
-            resolver.check_volumes(spec)?;
-        }
+        resolver.check_volumes(spec)?;
         Ok(resolver)
     }
 
@@ -110,6 +106,7 @@ impl<'a> Resolver<'a> {
     /// Resolves all names but those in `${service.db}` and the like.
     pub fn rename(&self, spec: &mut Spec) -> Result<(), NamingError> {
         self.section(Kind::Group, &mut spec.groups, |name, group| self.group(name, group))?;
+        self.section(Kind::Group, &mut spec.machine_groups, |_, group| self.machines(group))?;
         self.section(Kind::Service, &mut spec.services, |_, _| Ok(()))?;
         self.section(Kind::Route, &mut spec.routes, |_, route| self.route(route))?;
         self.section(Kind::Template, &mut spec.templates, |_, template| self.template(template))?;
@@ -135,9 +132,6 @@ impl<'a> Resolver<'a> {
 
     /// Refuses the source of a template that would take another app's service for its own.
     pub fn check_template(&self, text: &str) -> Result<(), NamingError> {
-        if !self.naming.settings.rules.local_names {
-            return Ok(());
-        }
         let accesses = text.split("services").skip(1).filter_map(|rest| rest.strip_prefix(['.', '[']));
         for access in accesses {
             let is_in_name = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_');
@@ -186,6 +180,10 @@ impl<'a> Resolver<'a> {
         Ok(())
     }
 
+    fn machines(&self, group: &mut MachineGroup) -> Result<(), NamingError> {
+        group.hooks.on_boot.iter_mut().try_for_each(|hook| self.reference(Kind::Job, &mut hook.job))
+    }
+
     fn route(&self, route: &mut Route) -> Result<(), NamingError> {
         if let Some(certificate) = &mut route.certificate {
             self.secrets(certificate.key.iter_mut().chain([&mut certificate.secret]));
@@ -226,10 +224,14 @@ impl<'a> Resolver<'a> {
         let object = Ref::new(kind, name);
         if let Some(full) = self.own.get(&object) {
             *name = full.clone();
-        } else if self.naming.settings.rules.local_names && !self.external.contains(name.as_str()) {
+        } else if !self.is_external(name.as_str()) {
             return Err(NamingError::Foreign(object));
         }
         Ok(())
+    }
+
+    fn is_external(&self, name: &str) -> bool {
+        self.external.contains(name) || self.naming.settings.kept_names.external.contains(name)
     }
 
     /// A copy gets its own even of an external volume: it must never write to the app's data.

@@ -10,7 +10,7 @@ const LARGE_GROUP_SIZE_MIN: u32 = 3;
 
 /// Lets each single instance with a domain start its new version first.
 ///
-/// Returns the larger groups that have room for an additional instance. The edition of their app decides whether they get it.
+/// Returns the larger groups that have room for an additional instance. Only those of apps get it.
 ///
 /// `routes`: by service. `written`: the section `groups`.
 pub(super) fn complete(

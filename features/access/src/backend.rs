@@ -7,11 +7,9 @@ use crate::wire::{Methods, Session};
 use regrow_agent::Agent;
 use regrow_agent::secrets::Secrets;
 use regrow_api::AgentError;
-use regrow_client::new_permission::NewPermission;
 use regrow_control::access::Person;
-use regrow_control::doctor::Finding;
 use regrow_model::access::{Grant, Login};
-use regrow_model::spec;
+use regrow_model::{format, spec};
 use regrow_node::clock::now;
 use regrow_text::Secret;
 use std::collections::BTreeMap;
@@ -34,27 +32,20 @@ impl LoginsApi {
         Ok(look.await?.unwrap_or_default())
     }
 
+    /// Whether the store has the format of this release.
+    pub(crate) async fn is_migrated(&self) -> Result<bool, AgentError> {
+        self.agent.inspect(|it| format::is_current(it.view())).await
+    }
+
     pub async fn directory(&self) -> Result<Directory, AgentError> {
         let (access, root) = self.settings().await?;
         let ldap = access.ldap.ok_or_else(|| AgentError::Usage("the spec has no `access.ldap`".to_owned()))?;
         let password =
             self.secret("access.ldap.bind.password", ldap.bind.as_ref().map(|bind| &bind.password), &root).await?;
         let directory = Directory::connect(&ldap, &root, password).await.map_err(AgentError::Unavailable)?;
-        Ok(if self.counts_primary_groups().await? { directory } else { directory.without_primary_groups() })
-    }
-
-    /// The notes for `regrow doctor`.
-    pub async fn findings(self: Arc<Self>) -> Vec<Finding> {
-        let has_directory = self.settings().await.is_ok_and(|(access, _)| access.ldap.is_some());
-        let is_unconfirmed = has_directory && matches!(self.counts_primary_groups().await, Ok(false));
-        Vec::from_iter(is_unconfirmed.then(|| Finding::note(NewPermission::PrimaryGroups.notice())))
-    }
-
-    async fn counts_primary_groups(&self) -> Result<bool, AgentError> {
-        self.agent.check_store()?;
-        let is_granted =
-            regrow_agent::new_permissions::is_granted(&self.agent.store, NewPermission::PrimaryGroups).await;
-        is_granted.map_err(|error| AgentError::Unavailable(error.to_string()))
+        // The migration of the store can still turn them off.
+        let counts_primary_groups = self.is_migrated().await? && ldap.primary_groups.unwrap_or(true);
+        Ok(if counts_primary_groups { directory } else { directory.without_primary_groups() })
     }
 
     async fn provider(&self, flow: Flow) -> Result<Provider, AgentError> {

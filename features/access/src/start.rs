@@ -4,7 +4,7 @@ use crate::api::login::LimitedLogins;
 use crate::backend::LoginsApi;
 use crate::tokens::Tokens;
 use crate::{api, tasks};
-use regrow_agent::{Feature, Setup, source};
+use regrow_agent::{Feature, Setup};
 use std::sync::Arc;
 
 /// Also returns the logins, for the web page.
@@ -13,8 +13,7 @@ pub fn start(setup: &Setup) -> (Feature, Arc<LimitedLogins>) {
     let tokens = Arc::new(Tokens::new(agent.store.clone(), setup.guard.clone(), setup.journal().clone()));
     let logins = Arc::new(LoginsApi { agent: agent.clone(), tokens: tokens.clone(), secrets: agent.secrets.clone() });
     let tasks = setup.settings.keys.iter().map(|_| tasks::task(logins.clone())).collect();
-    let findings = source(logins.clone(), LoginsApi::findings);
     let logins = LimitedLogins::new(logins);
     let apis = vec![api::tokens::api(tokens, agent.clone()), api::login::http::api(logins.clone())];
-    (Feature { tasks, apis, findings, ..Feature::default() }, logins)
+    (Feature { tasks, apis, ..Feature::default() }, logins)
 }

@@ -64,6 +64,8 @@ async fn grant(
             .oidc
             .and_then(|oidc| Person::of_claims(name, groups).with_roles(&oidc.groups).with_apps(&oidc.apps).grant()),
         Some(Login::Ldap { .. }) if access.ldap.is_none() => None,
+        // Until then, the primary groups are left out.
+        Some(Login::Ldap { .. }) if !logins.is_migrated().await? => Some(token.grant.clone()),
         Some(Login::Ldap { name, account, dn }) => {
             let mut connection = match directory.take() {
                 Some(known) => known,

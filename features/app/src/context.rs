@@ -157,6 +157,7 @@ impl Snapshot {
             .filter_map(|(name, nodes)| Some((name.clone(), [(node.clone(), nodes.get(node)?.clone())].into())));
         let view = View {
             revision: all.revision,
+            format: all.format.clone(),
             cluster: all.cluster.clone(),
             deploys: all.deploys.clone(),
             deploy_states: all.deploy_states.clone(),

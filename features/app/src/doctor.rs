@@ -2,23 +2,22 @@
 
 use regrow_agent::Agent;
 use regrow_control::doctor::Finding;
-use regrow_model::View;
-use regrow_model::app::{App, Edition};
+use regrow_control::features::app::Deploy;
+use regrow_model::{View, format};
 
 pub(crate) async fn findings(agent: Agent) -> Vec<Finding> {
-    let finding = agent.inspect(|inspection| earlier_editions(inspection.view())).await;
-    finding.into_iter().flatten().collect()
+    // A worker sees only a part of the cluster.
+    if agent.is_worker() {
+        return Vec::new();
+    }
+    agent.inspect(|inspection| of_apps(inspection.view())).await.unwrap_or_default()
 }
 
-fn earlier_editions(view: &View) -> Option<Finding> {
-    let has_first_edition =
-        |app: &App<'_>| app.state.current.is_some() && app.current().settings.edition == Edition::First;
-    let names: Vec<&str> = App::all(view).filter(has_first_edition).map(|app| app.shown_name().as_str()).collect();
-    let text = format!(
-        "apps of edition 1: {}; in edition 2, an app runs in a sandbox, its data is backed up, a rollback restores all \
-         variables, and a release that responds only with errors is rolled back",
-        names.join(", ")
-    );
-    (!names.is_empty())
-        .then(|| Finding::note(text).with_fix("add `edition: 2` to the app's spec, or run `regrow deploy --edition 2`"))
+fn of_apps(view: &View) -> Vec<Finding> {
+    let upgrade = format::require_current(view).err().map(|unfinished| Finding::note(unfinished.to_string()));
+    let without_sandbox = Deploy::all(view).filter_map(|app| {
+        let text = format!("the app {} runs without a sandbox, so a bug in it exposes the cluster", app.shown_name());
+        Some(Finding::note(text).with_fix(app.sandbox_advice()?))
+    });
+    upgrade.into_iter().chain(without_sandbox).collect()
 }

@@ -76,7 +76,7 @@ impl Context {
     }
 }
 
-/// Returns the number of files that came. An agent of release 0.2.0 ignores the query.
+/// Returns the number of files that came.
 pub(crate) async fn download_from(
     client: &Client,
     path: &str,

@@ -27,7 +27,7 @@ impl Context {
     pub(crate) async fn plan_back(&self, name: Name, Revision { revision }: Revision) -> Result<Diff, AgentError> {
         self.inspect(name, move |deploy| {
             let target = deploy.back_to(revision.as_deref())?;
-            let of_release = |release: &Release| deploy.variables_in(release);
+            let of_release = Release::variables;
             let earlier = deploy.release(target.release).map(of_release).unwrap_or_default();
             let variables = variables::changed(&of_release(deploy.applied()), &earlier);
             Ok(Diff { variables, ..Diff::new(target.commit.clone(), deploy.preview_return(&target, now())) })

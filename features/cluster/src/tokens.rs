@@ -11,7 +11,6 @@ use regrow_api::access::Caller;
 use regrow_client::keys::{CA, Folder, certificates};
 use regrow_model::Name;
 use regrow_model::access::{JOIN_TOKENS, JoinToken};
-use regrow_model::feature::Feature;
 use regrow_node::clock::now;
 use regrow_sys::random::random_bytes;
 use regrow_text::Secret;
@@ -34,10 +33,6 @@ pub(crate) async fn create(
         return Err(AgentError::Usage(format!(
             "a join token is for 1 to {USES_MAX} machines, and lasts from a second to a year"
         )));
-    }
-    if worker {
-        // An earlier release would admit a control node with it.
-        agent.require(Feature::Workers).await?;
     }
     let id = Name::new(&hex::encode(random_bytes::<6>())).expect("hex digits");
     let (text, record) = generate(agent, &id, lifetime).await?;

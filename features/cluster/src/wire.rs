@@ -18,10 +18,7 @@ pub(crate) const AUTHORITY_KEYS: &str = "/api/cluster/keys/authority";
 pub(crate) const MASTER_KEYS: &str = "/api/cluster/keys/master";
 pub(crate) const RETIRE: &str = "/api/cluster/retire";
 pub(crate) const NODE_TOKENS: &str = "/api/cluster/node-tokens";
-pub(crate) const UNCONFIRMED: &str = "/api/cluster/unconfirmed";
 pub(crate) const EXPEL: &str = "/api/cluster/expel";
-/// Takes the edition of a new cluster, and responds with the one that the cluster has then.
-pub(crate) const EDITION: &str = "/api/cluster/edition";
 
 /// The public files of the authority: `ca.pem` and `ca.crl`.
 #[derive(Serialize, Deserialize, JsonSchema)]

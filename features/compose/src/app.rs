@@ -24,7 +24,7 @@ pub struct App<'a> {
     pub domains: Vec<(Option<String>, Domain)>,
     /// The domains that it has now, by group.
     pub current_domains: BTreeMap<String, Vec<Domain>>,
-    /// The groups that it has now. In edition 2 they stay if no profile is named, so that a forgotten flag removes no service.
+    /// The groups that it has now. They stay if no profile is named, so that a forgotten flag removes no service.
     pub current_groups: BTreeSet<String>,
     /// The files that override the first.
     pub overrides: Vec<&'a str>,
@@ -32,8 +32,6 @@ pub struct App<'a> {
     pub current_data: Vec<String>,
     /// The paths of the files in its release.
     pub shipped: BTreeSet<String>,
-    /// Edition 2: `restart: on-failure` and `pull_policy: always` have their effect, and a proxy comes before the service `web`.
-    pub follows_policies: bool,
     /// Its name as a copy: it runs beside another app from the same file, which has the fixed ports of the node.
     pub copy: Option<&'a str>,
     /// The caller sets [`crate::Translation::secrets`]. A deploy from git uses only their names.

@@ -21,21 +21,17 @@ fn the_domain_leads_to_the_service_that_visitors_come_to() {
         ("a: {image: adminer, ports: ['80:80']}, b: {image: a, expose: [80]}", "shop-b"),
         ("web: {image: a, expose: [80]}, nginx: {image: a, ports: ['80:80'], depends_on: [web]}", "shop-nginx"),
     ] {
-        let app = App { domains: vec![(None, "shop.test".parse().unwrap())], follows_policies: true, ..App::default() };
+        let app = App { domains: vec![(None, "shop.test".parse().unwrap())], ..App::default() };
         assert!(deployed(services, "", app)["routes"][expected].is_object(), "{services}");
     }
 }
 
 #[test]
-fn only_the_second_edition_runs_a_worker_that_restarts_on_failure() {
+fn a_worker_that_restarts_on_failure_runs() {
     let services = "worker: &a {image: a, restart: on-failure, pull_policy: always, healthcheck: {disable: false}}, db-migrate: *a";
-    for (follows_policies, expected) in [(true, json!([1, true, 0])), (false, json!([0, null, 0]))] {
-        let groups = &deployed(services, "", App { follows_policies, ..App::default() })["groups"];
-        assert_eq!(
-            json!([groups["shop-worker"]["size"], groups["shop-worker"]["pull"], groups["shop-db-migrate"]["size"]]),
-            expected
-        );
-    }
+    let groups = &deployed(services, "", App::default())["groups"];
+    let found = [&groups["shop-worker"]["size"], &groups["shop-worker"]["pull"], &groups["shop-db-migrate"]["size"]];
+    assert_eq!(json!(found), json!([1, true, 0]));
 }
 
 #[test]

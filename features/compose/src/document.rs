@@ -10,8 +10,6 @@ use crate::{
 use regrow_model::limits::GROUP_NAME_LENGTH_MAX;
 use serde_json::{Value, json};
 
-const UNREAD_OVERRIDE: &str = "This is not read. To merge it, name both files with `--file`.";
-
 /// While the spec is JSON, null and empty collections stand for defaults.
 pub(crate) fn translate(input: &Input<'_>, app: Option<&App<'_>>) -> Result<Translation, Error> {
     let mut notes = Vec::new();
@@ -32,7 +30,6 @@ pub(crate) fn translate(input: &Input<'_>, app: Option<&App<'_>>) -> Result<Tran
         variables,
         root,
         is_app: app.is_some(),
-        follows_policies: app.is_some_and(|app| app.follows_policies),
         build_variables: Default::default(),
         copy,
         secrets: Default::default(),
@@ -70,14 +67,9 @@ pub(crate) fn translate(input: &Input<'_>, app: Option<&App<'_>>) -> Result<Tran
             unused.differs("No imported service uses this, so it is left out.");
         }
     }
-    for file in OVERRIDE_FILE_NAMES.into_iter().filter(|_| overrides.is_empty() && !project.follows_policies) {
+    for file in OVERRIDE_FILE_NAMES.into_iter().filter(|_| overrides.is_empty() && !project.is_app) {
         if (input.read)(file) != Ok(None) {
-            note::add(
-                &mut notes,
-                Severity::Lost,
-                file,
-                if project.is_app { UNREAD_OVERRIDE } else { note::OTHER_FILE },
-            );
+            note::add(&mut notes, Severity::Lost, file, note::OTHER_FILE);
         }
     }
     for name in ["COMPOSE_FILE", "COMPOSE_ENV_FILES"].into_iter().filter(|name| project.variables.contains_key(*name)) {
@@ -146,8 +138,7 @@ fn services<'a>(
     for (key, service) in root.names("services") {
         let profiles = service.names("profiles");
         let name: String = prefix.chars().chain(slug(key).chars()).take(GROUP_NAME_LENGTH_MAX).collect();
-        let stays =
-            active.is_empty() && app.is_some_and(|(_, app)| app.follows_policies && app.current_groups.contains(&name));
+        let stays = active.is_empty() && app.is_some_and(|(_, app)| app.current_groups.contains(&name));
         if !profiles.is_empty()
             && !stays
             && !active.contains(&"*")

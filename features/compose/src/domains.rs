@@ -8,10 +8,9 @@ use regrow_model::spec::ExtraPort;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
-/// Ports that speak no plain HTTP: SSH, HTTPS, MySQL, PostgreSQL, AMQP, Redis, memcached and MongoDB.
-const NOT_HTTP: [u64; 8] = [22, 443, 3306, 5432, 5672, 6379, 11211, 27017];
-/// Edition 2 knows these too: SMTP, DNS, SQL Server, Kafka, Minecraft and MySQL X.
-const ALSO_NOT_HTTP: [u64; 6] = [25, 53, 1433, 9092, 25565, 33060];
+/// Ports that speak no plain HTTP: SSH, SMTP, DNS, HTTPS, SQL Server, MySQL, PostgreSQL, AMQP, Redis, Kafka, memcached, Minecraft,
+/// MongoDB and MySQL X.
+const NOT_HTTP: [u64; 14] = [22, 25, 53, 443, 1433, 3306, 5432, 5672, 6379, 9092, 11211, 25565, 27017, 33060];
 /// Words in the names of services that visitors come to, the likeliest last.
 const FRONTS: [&str; 13] =
     ["grafana", "kibana", "api", "app", "ui", "client", "www", "web", "frontend", "proxy", "caddy", "traefik", "nginx"];
@@ -32,7 +31,7 @@ type Service<'a> = &'a (String, &'a Node);
 pub(crate) fn assign(project: &Project<'_>, app: &App<'_>, spec: &Value) -> Result<BTreeMap<String, Site>, Error> {
     let with_group = |group: &str| project.services.iter().find(|(name, _)| name == group);
     let default = || match Vec::from_iter(app.current_domains.keys().filter_map(|group| with_group(group)))[..] {
-        [only] if app.follows_policies && http_port(project, only, spec).is_some() => Ok(only),
+        [only] if http_port(only, spec).is_some() => Ok(only),
         [only] => guess(project, spec).or(Ok(only)),
         _ => guess(project, spec),
     };
@@ -48,12 +47,8 @@ pub(crate) fn assign(project: &Project<'_>, app: &App<'_>, spec: &Value) -> Resu
         assigned.push((service, domain));
     }
     let given = assigned.clone();
-    // In edition 1, the only site goes to a service `web` as soon as there is one.
-    let is_new_web = |(group, node): Service<'_>| node.key == "web" && !app.current_groups.contains(group);
-    let is_moved = !app.follows_policies && app.current_domains.len() == 1 && project.services.iter().any(is_new_web);
     for (group, domains) in &app.current_domains {
-        let service = match with_group(group).filter(|service| !is_moved && http_port(project, service, spec).is_some())
-        {
+        let service = match with_group(group).filter(|service| http_port(service, spec).is_some()) {
             Some(service) => service,
             // The only site has moved to another service.
             None if app.current_domains.len() == 1 && given.is_empty() => guess(project, spec)?,
@@ -64,7 +59,7 @@ pub(crate) fn assign(project: &Project<'_>, app: &App<'_>, spec: &Value) -> Resu
     }
     let mut sites = BTreeMap::new();
     for (service @ (group, node), domain) in assigned {
-        let port = http_port(project, service, spec)
+        let port = http_port(service, spec)
             .ok_or_else(|| node.invalid("a domain needs its port for HTTP in `ports` or `expose`"))?;
         sites.entry(group.clone()).or_insert(Site { port, domains: Vec::new() }).domains.push(domain.clone());
     }
@@ -79,8 +74,7 @@ pub(crate) fn published(group: &Value) -> impl Iterator<Item = u64> {
 }
 
 fn guess<'a>(project: &'a Project<'_>, spec: &Value) -> Result<Service<'a>, Error> {
-    let candidates =
-        Vec::from_iter(project.services.iter().filter(|service| http_port(project, service, spec).is_some()));
+    let candidates = Vec::from_iter(project.services.iter().filter(|service| http_port(service, spec).is_some()));
     let is_tool = |(_, node): &Service<'_>| {
         TOOLS.iter().any(|tool| node.key.contains(tool) || node.text("image").is_some_and(|image| image.contains(tool)))
     };
@@ -102,13 +96,7 @@ fn guess<'a>(project: &'a Project<'_>, spec: &Value) -> Result<Service<'a>, Erro
     ranked.sort_by_cached_key(|service| std::cmp::Reverse(rank(service)));
     let is_proxy_of_web = |(_, node): Service<'_>| node.names("depends_on").iter().any(|(name, _)| *name == "web");
     match (web, &ranked[..]) {
-        (Some(web), [first, ..])
-            if is_proxy_of_web(first)
-                && !rank(web).0
-                && (project.follows_policies || http_port(project, web, spec).is_none()) =>
-        {
-            Ok(first)
-        }
+        (Some(web), [first, ..]) if is_proxy_of_web(first) && !rank(web).0 => Ok(first),
         (Some(web), _) => Ok(web),
         (None, [only]) => Ok(only),
         (None, [first, second, ..]) if rank(first) > rank(second) => Ok(first),
@@ -125,8 +113,7 @@ fn guess<'a>(project: &'a Project<'_>, spec: &Value) -> Result<Service<'a>, Erro
     }
 }
 
-fn http_port(project: &Project<'_>, (group, node): Service<'_>, spec: &Value) -> Option<u64> {
+fn http_port((group, node): Service<'_>, spec: &Value) -> Option<u64> {
     let exposed = node.list("expose").iter().filter_map(|port| port.as_text()?.trim_end_matches("/tcp").parse().ok());
-    let is_other = |port: &u64| NOT_HTTP.contains(port) || project.follows_policies && ALSO_NOT_HTTP.contains(port);
-    published(&spec["groups"][group]).chain(exposed).find(|port| !is_other(port))
+    published(&spec["groups"][group]).chain(exposed).find(|port| !NOT_HTTP.contains(port))
 }

@@ -17,8 +17,6 @@ pub(crate) struct Project<'a> {
     pub(crate) services: Vec<(String, &'a Node)>,
     /// It is translated for `regrow deploy`.
     pub(crate) is_app: bool,
-    /// See [`crate::App::follows_policies`].
-    pub(crate) follows_policies: bool,
     /// The confidential values that the builds of an app get.
     pub(crate) build_variables: RefCell<Variables>,
     /// For a copy that gets its values from this translation.

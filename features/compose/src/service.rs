@@ -18,7 +18,7 @@ pub(crate) fn translate(project: &Project<'_>, name: &str, service: &Node) -> Re
         "provider": "docker",
         "image": image,
         "build": build,
-        "pull": project.follows_policies.then(|| service.parse("pull_policy", pulls_always)).flatten().filter(|pulls| *pulls),
+        "pull": project.is_app.then(|| service.parse("pull_policy", pulls_always)).flatten().filter(|pulls| *pulls),
         "service": null,
         "size": null,
         "once": null,
@@ -116,7 +116,7 @@ fn runs_once(project: &Project<'_>, service: &Node) -> bool {
         .find_map(|key| service.parse(key, |policy| policy.starts_with("on-failure").then_some(())));
     let is_named_as_task =
         service.key.split(['-', '_']).any(|word| TASK_WORDS.iter().any(|start| word.starts_with(start)));
-    let is_worker = project.follows_policies && policy.is_some() && !is_named_as_task;
+    let is_worker = project.is_app && policy.is_some() && !is_named_as_task;
     (restarts_always(service) == Some(false) && !is_server && !is_worker)
         || service.parse("deploy.mode", |mode| mode.ends_with("-job").then_some(())).is_some()
 }

@@ -19,7 +19,6 @@ use regrow_agent::config::dns::DnsConfig;
 use regrow_agent::config::registry::{DNS_DEFAULT, RegistrySettings};
 
 use regrow_agent::{Feature, ListeningAgent, Setup, Task, Ticker, source};
-use regrow_client::new_permission::NewPermission;
 
 use regrow_control::doctor::Finding;
 use std::convert::Infallible;
@@ -103,10 +102,7 @@ async fn findings((registry, config, lacks_dns): (Arc<RegistryApi>, DnsConfig, b
         Finding::problem(format!("DNS is off: {DNS_DEFAULT} was taken when the agent started"))
             .with_fix("free the port or set --dns, then: systemctl restart regrow")
     });
-    let (problems, mut warnings) = tasks::files::review(registry.folders.clone(), &config).await;
-    if tasks::watches::are_unconfirmed(&registry).await {
-        warnings.push(NewPermission::Watches.notice());
-    }
+    let (problems, warnings) = tasks::files::review(registry.folders.clone(), &config).await;
     let notes = warnings.into_iter().map(|warning| Finding::note(format!("--services: {warning}")));
     problems.into_iter().map(wrong).chain(notes).chain(dns).collect()
 }

@@ -58,7 +58,18 @@ impl Repositories {
         let folder = if deploy.wanted.preview_of.is_some() { &self.preview_builds } else { &self.builds };
         // Sizes and domains come from the commit and from the cluster's spec.
         let Settings { node, is_released, data, has_database_url, .. } = app.settings;
-        let settings = Settings { node, is_released, data, has_database_url, ..Settings::default() };
+        let Settings { sandbox, rootless_user, builds_locally, skips_compose_override, .. } = app.settings;
+        let settings = Settings {
+            node,
+            is_released,
+            data,
+            has_database_url,
+            sandbox,
+            rootless_user,
+            builds_locally,
+            skips_compose_override,
+            ..Settings::default()
+        };
         let tree = folder.build((&mirror, commit), deploy, &settings, &inputs, blobs).await;
         let tree = tree.inspect_err(|error| repair(&mirror, deploy, error))?;
         let tree = server_build::of_commit(&self.apps, &inputs, commit, tree).await?;

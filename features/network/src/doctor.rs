@@ -7,7 +7,7 @@ use crate::decide::wireguard::OVERHEAD;
 use crate::error::NetworkError;
 use futures_util::future::join_all;
 use regrow_control::doctor::Finding;
-use regrow_control::features::network::{NodeRouting, NodeSandboxes, TunnelStatus, settings};
+use regrow_control::features::network::{NodeRouting, TunnelStatus};
 use regrow_model::observed::{Endpoint, EndpointState};
 use regrow_model::tunnel::Tunnel;
 use regrow_model::{Entry, Name, View};
@@ -26,7 +26,7 @@ const SAFE_MTU: u32 = 1_280;
 pub(crate) async fn findings(network: Arc<Network>) -> Vec<Finding> {
     let mut findings = Vec::from_iter(names(&network));
     findings.extend(calls(&network).await);
-    findings.extend(sandboxes(&network).await);
+    findings.extend(sandboxes(&network));
     let facts = network
         .agent
         .inspect(|it| Some((TunnelStatus::of(it.view(), it.node(), now())?, Peers::of(it.view(), it.node()).running)));
@@ -41,19 +41,9 @@ pub(crate) async fn findings(network: Arc<Network>) -> Vec<Finding> {
     findings
 }
 
-async fn sandboxes(network: &Network) -> Option<Finding> {
-    if let Some(why) = network.agent.world.links().firewall.problem() {
-        return Some(Finding::problem(format!("cannot close the ports of sandboxes, so none starts here: {why}")));
-    }
-    let without_tunnel = network.agent.inspect(|reconciler| {
-        let view = reconciler.view();
-        settings(view).is_none().then(|| NodeSandboxes::of(view, reconciler.node(), BTreeMap::new()))
-    });
-    let sandboxes = without_tunnel.await.ok()??;
-    let app = sandboxes.ports().iter().filter(|port| port.is_public).find_map(|port| port.app)?;
-    let text =
-        format!("every host that reaches this node also reaches the ports of apps such as {app}, past their routes");
-    Some(Finding::note(text).with_fix("add `network: {private: true}` to the cluster's spec"))
+fn sandboxes(network: &Network) -> Option<Finding> {
+    let why = network.agent.world.links().firewall.problem()?;
+    Some(Finding::problem(format!("cannot close the ports of sandboxes, so none starts here: {why}")))
 }
 
 fn names(network: &Network) -> Option<Finding> {

@@ -1,7 +1,7 @@
 use crate::api::{SilenceRequest, TargetStatus, UnsilenceRequest};
 use crate::decide::{Notice, Silence};
 use clap::{Args, Subcommand};
-use regrow_client::exit::{Code, Failure, plain, print, print_json, say};
+use regrow_client::exit::{Failure, plain, print, print_json, say};
 use regrow_client::format::{at, columns};
 use regrow_client::target::Target;
 use regrow_model::duration::Span;
@@ -91,12 +91,8 @@ impl Notify {
                     return print_json(&targets);
                 }
                 print(&tables(&targets))?;
-                match client.get::<Vec<Silence>>(SILENCES).await {
-                    Ok(silences) if !silences.is_empty() => print(&format!("\n{}", silence_table(&silences))),
-                    // An agent of an earlier release has none.
-                    Err(failure) if failure.code == Code::NotFound => Ok(()),
-                    result => result.map(drop),
-                }
+                let silences: Vec<Silence> = client.get(SILENCES).await?;
+                if silences.is_empty() { Ok(()) } else { print(&format!("\n{}", silence_table(&silences))) }
             }
             Verb::Silences => {
                 let silences: Vec<Silence> = client.get(SILENCES).await?;

@@ -5,7 +5,6 @@ use crate::api::SilenceRequest;
 use crate::decide::{Silence, Silences};
 use regrow_agent::json_key::JsonKey;
 use regrow_api::AgentError;
-use regrow_model::feature::Feature;
 use regrow_model::{Kind, Ref};
 use regrow_node::clock::now;
 
@@ -28,7 +27,6 @@ impl Notifier {
                 id.group
             )));
         }
-        self.agent.require(Feature::OnCall).await?;
         self.check_exists(&object).await?;
         let start = now();
         let silence = Silence { object, until: start.after(length.0), by, reason };

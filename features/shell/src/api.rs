@@ -16,7 +16,6 @@ use regrow_api::wire::Refusal;
 use regrow_control::access::{Access, Asked};
 use regrow_control::features::group::one_off::{OneOff, OneOffError};
 use regrow_model::app::App;
-use regrow_model::feature::Feature;
 use regrow_model::{Kind, Name, Ref};
 use std::io;
 use tokio::sync::Semaphore;
@@ -122,10 +121,7 @@ async fn forward(agent: &Agent, one_off: OneOff, start: Box<Start>, frames: Fram
         return Err(AgentError::Unavailable(format!("group/{} has just moved; try again", instance.group)));
     }
     let wanted = node.clone();
-    let url = agent.inspect(move |it| match it.view().nodes.get(&wanted) {
-        Some(record) if !Feature::Shell.is_known_to(record) => Err("upgrade Regrow there first".to_owned()),
-        _ => other_agents::url(it.view(), &wanted),
-    });
+    let url = agent.inspect(move |it| other_agents::url(it.view(), &wanted));
     let url =
         url.await?.map_err(|why| AgentError::Unavailable(format!("the command must run on node/{node}: {why}")))?;
     let first = Frame::Message(Message::Start(Box::new(Start { node: Some(node), ..*start }))).encode();

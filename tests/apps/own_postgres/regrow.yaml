@@ -1,5 +1,4 @@
 app: shop
-sandbox: true
 environment:
   DATABASE_URL: "postgres://shop:${secret.shop-db}@${service.db}/postgres"
 release: [python, manage.py, migrate]

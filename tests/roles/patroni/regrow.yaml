@@ -1,5 +1,4 @@
 app: shop
-edition: 2
 firewall: {node_ports: [2379, 5432, 8008]}
 environment:
   DATABASE_URL: "postgres://postgres:${secret.db}@${service.db}/postgres"

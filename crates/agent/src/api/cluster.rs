@@ -333,7 +333,6 @@ async fn plan_members(State(agent): State<Agent>, body: JsonBody<Replicate>) -> 
 
 async fn replace_member(State(agent): State<Agent>, Path(node): Path<String>) -> Changed {
     let node = name(&node)?;
-    agent.require(regrow_model::feature::Feature::StoreReplace).await?;
     let why = format!("the store's member on {node} is to be replaced");
     let record = agent.inspect(move |it| regrow_control::features::store::retire(it.view(), &node)).await?;
     let record = record.map_err(|why| regrow_api::AgentError::Refused(format!("the member is not replaced: {why}")))?;

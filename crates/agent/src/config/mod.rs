@@ -118,7 +118,7 @@ pub struct Flags {
     pub encrypt: Option<PathBuf>,
     /// Script to run for events, as SCRIPT or EVENT[,EVENT]=SCRIPT, such as member-join,user:deploy=./deploy.sh; can be repeated
     #[arg(long, value_name = "HANDLER")]
-    #[serde(alias = "handlers", deserialize_with = "one_or_many")]
+    #[serde(deserialize_with = "one_or_many")]
     pub event_handler: Vec<String>,
     /// The limits of gossip's messages.
     #[command(flatten)]
@@ -129,13 +129,13 @@ pub struct Flags {
     pub rpc: Option<ListenAddress>,
     /// Authentication key that clients of Serf's RPC must send. Default: none
     #[arg(long, env = "REGROW_RPC_AUTH", value_name = "KEY", hide_env_values = true, value_parser = secret)]
-    #[serde(alias = "rpc_auth", deserialize_with = "masked")]
+    #[serde(deserialize_with = "masked")]
     pub rpc_auth: Option<Secret>,
     /// The flags of DNS and the registry.
     #[command(flatten)]
     #[serde(flatten)]
     pub registry: RegistryFlags,
-    /// Access of other users on this machine while the agent has no TLS keys: none, keys (see the status, and read and write the store's keys outside /regrow/), services (also register endpoints), reader, operator or admin. Default: keys
+    /// Access of other users on this machine while the agent has no TLS keys: none, status (see the status and the services), keys (also read and write the store's keys outside /regrow/), services (also register endpoints), reader, operator or admin. Default: status
     #[arg(long, env = "REGROW_LOCAL_USERS", value_name = "WHAT")]
     pub local_users: Option<LocalUsers>,
     /// Requests a second to the HTTP listener, for each client and each login; 0: no limit. Root, the agent's user and other nodes have none. Default: 1000
@@ -326,7 +326,8 @@ fn member_prefix(said: Option<String>) -> Result<Option<String>, Failure> {
 pub fn read(path: &Path) -> Result<Flags, Failure> {
     let text = regrow_text::read(path).map_err(|error| Failure::usage(format!("--config: {error}")))?;
     // The message does not quote the lines around the error, because they can contain secrets.
-    serde_saphyr::from_str(&text)
+    serde_saphyr::from_str_with_options(&text, serde_saphyr::options! { coerce_quoted_scalars: true })
+        .map(Option::unwrap_or_default)
         .map_err(|error| Failure::usage(format!("{}: {}", path.display(), error.without_snippet())))
 }
 
@@ -348,7 +349,7 @@ mod tests {
         read(&path).map_err(|failure| failure.message)
     }
 
-    /// Every flag of the agent is a key of the settings file, and older names still work.
+    /// Every flag of the agent is a key of the settings file.
     #[test]
     fn flags_are_keys() {
         let command = Line::command();
@@ -372,10 +373,10 @@ mod tests {
             seen += 1;
         }
         assert!(seen > 20, "{seen} flags");
-        let before = file("handlers: [a.sh, member-join=b.sh]\nrpc_auth: hunter2\n").expect("the names of before");
-        assert_eq!(before.event_handler.len(), 2);
-        assert_eq!(before.rpc_auth, Some(Secret::new("hunter2")));
-        assert!(!format!("{before:?}").contains("hunter2"));
+        let several = file("event-handler: [a.sh, member-join=b.sh]\nrpc-auth: hunter2\njobs: '3'\n").expect("a list");
+        assert_eq!(several.event_handler.len(), 2);
+        assert_eq!(several.rpc_auth, Some(Secret::new("hunter2")));
+        assert!(!format!("{several:?}").contains("hunter2"));
         let once = file("event-handler: a.sh\njoin: 10.0.0.11, 10.0.0.12\nlabel:\n").expect("one value alone");
         assert_eq!((once.event_handler.len(), once.join.len(), once.work.label.len()), (1, 2, 0));
     }

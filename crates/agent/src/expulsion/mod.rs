@@ -19,7 +19,6 @@ use regrow_client::credentials::Access;
 use regrow_client::keys::{CRL, CertificateInfo, Folder, revoked_serials};
 use regrow_gossip::wire::Key;
 use regrow_gossip::{Input, Status};
-use regrow_model::feature::Feature;
 use regrow_model::{Digest, Name, Standing, View};
 use regrow_store::{RangeRequest, Store, WatchRequest};
 use serde::{Deserialize, Serialize};
@@ -213,14 +212,10 @@ fn revoked_nodes(issued: &[CertificateInfo], serials: &[Vec<u8>]) -> BTreeMap<St
 /// Whether the revoked nodes can no longer read the store. Errors: a member could not follow.
 fn is_ready(view: &View, own: &Name, revoked: &BTreeSet<String>, age: Duration) -> Result<bool, String> {
     let stays = |name: &Name| !revoked.contains(name.as_str());
-    let is_old =
-        |(name, node): (&Name, &regrow_model::observed::Node)| stays(name) && !Feature::Expulsion.is_known_to(node);
-    let old = view.nodes.iter().find(|(name, node)| is_old((name, node))).map(|(name, _)| name);
     let mut members = view.members.iter().filter(|(name, member)| stays(name) && member.standing == Standing::Alive);
-    if let Some(name) = old.or_else(|| members.find(|(_, member)| !member.agent).map(|(name, _)| name)) {
+    if let Some((name, _)) = members.find(|(_, member)| !member.agent) {
         return Err(format!(
-            "{name} runs Serf or an earlier release, and cannot take a new gossip key from the store: upgrade it, or write \
-             a new key into the key file of each member"
+            "{name} runs Serf, and cannot take a new gossip key from the store: write a new key into the key file of each member"
         ));
     }
     let settle = if view.nodes.get(own).is_some_and(|node| node.hosts_store) { SETTLE_HOSTED } else { SETTLE };

@@ -70,7 +70,7 @@ impl Session<'_> {
             match reader.next(silence_max).await? {
                 ToWorker::Pong => {}
                 ToWorker::Welcome { control, etcd: url, lease_seconds, wants_one_way_pings } => {
-                    let length = lease_seconds.map(|seconds| Duration::from_secs(seconds.into()));
+                    let length = Duration::from_secs(lease_seconds.into());
                     lock(&self.lease).welcome(length, wants_one_way_pings);
                     (etcd, lock(&self.shared.hello).is_first) = (url, false);
                     recipient.take(UplinkEvent::Connected(control)).await;
@@ -155,19 +155,8 @@ impl Session<'_> {
 fn refusal(failure: Failure) -> CallError {
     let why = failure.message.lines().next().unwrap_or_default().to_owned();
     match failure.code {
-        Code::NotFound => CallError::unavailable("it is a worker, or a release without workers"),
+        Code::NotFound => CallError::unavailable("it is a worker"),
         Code::Refused | Code::Usage => CallError::Denied(why),
         Code::Unreachable | Code::TimedOut | Code::Failed | Code::StaysDown => CallError::Unavailable(why),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_earlier_release_asks_for_no_one_way_pings() {
-        let welcome = serde_json::from_str(r#"{"welcome": {"control": "c1", "etcd": null, "lease_seconds": 20}}"#);
-        assert!(matches!(welcome, Ok(ToWorker::Welcome { wants_one_way_pings: false, .. })));
     }
 }

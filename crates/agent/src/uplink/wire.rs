@@ -87,10 +87,8 @@ pub(crate) enum ToWorker {
     Welcome {
         control: Name,
         etcd: Option<String>,
-        /// `None`: at least as long as that of a control node.
-        lease_seconds: Option<u16>,
+        lease_seconds: u16,
         /// Every other heartbeat should be a [`ToControl::OneWayPing`].
-        #[serde(default)]
         wants_one_way_pings: bool,
     },
     Snapshot(Vec<KeyChange>, Revision),

@@ -15,7 +15,7 @@ pub(super) const ENVIRONMENT: &str = include_str!("environment.sh");
 /// The folder of `--runtime` in an app.
 pub(crate) const RUNTIME: &str = ".runtime";
 
-/// The differences of a local build in edition 2. It can have secrets, so it has no `Debug`.
+/// The options of a local build. It can have secrets, so it has no `Debug`.
 #[derive(Default)]
 pub struct LocalOptions {
     /// They come before those of the shell.

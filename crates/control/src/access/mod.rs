@@ -25,7 +25,7 @@ pub use span::Span;
 
 use regrow_model::Kind;
 use regrow_model::access::{Grant, LocalUsers};
-use rules::{by_grant, with_own_keys};
+use rules::{by_grant, is_for_own_database, is_status, with_own_keys};
 
 /// Whether the caller may do this, and which keys it may see.
 pub fn decide(identity: &Identity, asked: &Asked<'_>) -> Result<Visibility, Refusal> {
@@ -39,6 +39,9 @@ pub fn decide(identity: &Identity, asked: &Asked<'_>) -> Result<Visibility, Refu
         (Identity::Worker { .. }, Asked::Uplink) => return Ok(Visibility::Whole),
         (Identity::Worker { .. }, _) => return Err(Refusal::denied(identity, asked, None)),
         (Identity::Anonymous, _) => return Err(Refusal::unauthenticated(asked)),
+        (Identity::LocalUser { uid: Some(uid), .. }, _) if is_for_own_database(*uid, asked) => {
+            return Ok(Visibility::Whole);
+        }
         (Identity::LocalUser { may: LocalUsers::As(role), .. }, _) => {
             narrowed = Grant::whole(*role);
             &narrowed
@@ -49,7 +52,8 @@ pub fn decide(identity: &Identity, asked: &Asked<'_>) -> Result<Visibility, Refu
         (Identity::LocalUser { may: LocalUsers::Keys | LocalUsers::Services, .. }, _) => {
             return with_own_keys(asked).ok_or_else(|| Refusal::denied(identity, asked, None));
         }
-        (Identity::LocalUser { may: LocalUsers::Nothing, .. }, _) => {
+        (Identity::LocalUser { may: LocalUsers::Status, .. }, _) if is_status(asked) => return Ok(Visibility::Whole),
+        (Identity::LocalUser { may: LocalUsers::Nothing | LocalUsers::Status, .. }, _) => {
             return Err(Refusal::denied(identity, asked, None));
         }
         (Identity::Client { role: None, .. }, _) => return Err(Refusal::denied(identity, asked, None)),

@@ -2,9 +2,10 @@
 
 use super::request::{Access, Asked, REGISTER};
 use super::span::Span;
-use regrow_model::Kind;
 use regrow_model::access::{Grant, LocalUsers, Role, Scope};
 use regrow_model::key::{ACCESS, DECIDED, ROOT, SECRETS, STAGED};
+use regrow_model::sandbox::{USER_IDS, user_id};
+use regrow_model::{Kind, Name, database};
 
 /// Which keys a caller may see.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,6 +34,9 @@ const GUARDED: [&str; 4] = [ACCESS, SECRETS, STAGED, DECIDED];
 
 /// The least `--local-users` that allows this.
 pub(super) fn least_local_users(asked: &Asked<'_>) -> LocalUsers {
+    if is_status(asked) {
+        return LocalUsers::Status;
+    }
     if with_own_keys(asked).is_some() {
         return LocalUsers::Keys;
     }
@@ -84,6 +88,30 @@ pub(super) fn by_grant(grant: &Grant, asked: &Asked<'_>) -> Result<Visibility, O
         return Err(Some(needed));
     }
     if within { Ok(Visibility::Whole) } else { Err(None) }
+}
+
+/// Whether other users of the machine may ask this by default.
+pub(super) fn is_status(asked: &Asked<'_>) -> bool {
+    match asked {
+        Asked::App { otherwise, .. } => is_status(otherwise),
+        Asked::Health | Asked::Public | Asked::Signed => true,
+        Asked::Store | Asked::Overview(_) | Asked::SomeOverview(_) => true,
+        _ => false,
+    }
+}
+
+/// An agent without keys takes no token, and knows a database by the user of its sandbox. That user reaches the database's own keys.
+pub(super) fn is_for_own_database(uid: u32, asked: &Asked<'_>) -> bool {
+    match asked {
+        Asked::Store | Asked::Leases(_) => USER_IDS.contains(&uid),
+        Asked::Keys(_, span) => {
+            let Some(name) = span.folder_below(database::KEYS).and_then(|name| Name::new(name).ok()) else {
+                return false;
+            };
+            user_id(&name, None) == uid && span.is_within(format!("{}{name}/", database::KEYS).as_bytes())
+        }
+        _ => false,
+    }
 }
 
 /// For other users of the machine: what an etcd without users allows, except for Regrow's own keys, and overviews.

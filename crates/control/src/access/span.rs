@@ -31,6 +31,12 @@ impl<'a> Span<'a> {
         self.start >= prefix && self.end != b"\0" && !beyond(self.end, prefix)
     }
 
+    /// The name that follows `prefix` in its first key, up to the next slash.
+    pub(super) fn folder_below(&self, prefix: &str) -> Option<&'a str> {
+        let rest = self.start.strip_prefix(prefix.as_bytes())?;
+        str::from_utf8(rest.split(|byte| *byte == b'/').next()?).ok()
+    }
+
     /// Whether a key of it could begin with `prefix`.
     pub fn meets(&self, prefix: &[u8]) -> bool {
         if self.end.is_empty() {

@@ -67,6 +67,7 @@ fn keys() {
         (Identity::Node { name: "n".into() }, everything),
         (Identity::RpcKey, ("----------", "----------")),
         (local(LocalUsers::Nothing), ("----------", "----------")),
+        (local(LocalUsers::default()), ("----------", "----------")),
         (local(LocalUsers::Keys), ("+++o------", "+++-------")),
         (local(LocalUsers::As(Role::Operator)), ("+++~+~--++", "+++-------")),
         (local(LocalUsers::As(Role::Admin)), everything),
@@ -122,6 +123,7 @@ fn the_rest() {
         (Identity::Node { name: "n".into() }, everything),
         (Identity::RpcKey, "++---------+++--"),
         (local(LocalUsers::Nothing), "++--------------"),
+        (local(LocalUsers::default()), "++--+-----------"),
         (local(LocalUsers::Keys), "+++++-----------"),
         (local(LocalUsers::As(Role::Reader)), "+++-+-+--+-+----"),
         (client(None), "++--------------"),
@@ -162,12 +164,29 @@ fn overviews() {
     }
 }
 
+#[test]
+fn without_keys_a_database_reaches_only_its_own() {
+    let uid = regrow_model::sandbox::user_id(&"shop-db".parse().expect("a name"), None);
+    let database = Identity::LocalUser { uid: Some(uid), may: LocalUsers::Status };
+    for (start, end, is_allowed) in [
+        ("/databases/shop-db/patroni/leader", "", true),
+        ("/databases/shop-db/", "/databases/shop-db0", true),
+        ("/databases/shop-db/", "\0", false),
+        ("/databases/blog-db/patroni/leader", "", false),
+        ("/app/password", "", false),
+    ] {
+        let asked = Asked::Keys(Access::Write, Span::new(start.as_bytes(), end.as_bytes()));
+        assert_eq!(decide(&database, &asked).is_ok(), is_allowed, "{start} {end}");
+        assert!(decide(&local(LocalUsers::Status), &asked).is_err(), "{start} {end}");
+    }
+}
+
 /// Users of the machine are advised the least setting that allows the request.
 #[test]
 fn refusals_name_the_least_setting() {
     for (may, asked, least) in [
-        (LocalUsers::Nothing, Asked::Overview(Kind::Cluster), "keys"),
-        (LocalUsers::Nothing, Asked::Keys(Access::Write, Span::key(b"app/a")), "keys"),
+        (LocalUsers::Nothing, Asked::Overview(Kind::Cluster), "status"),
+        (LocalUsers::Status, Asked::Keys(Access::Write, Span::key(b"app/a")), "keys"),
         (LocalUsers::Keys, Asked::Objects(Access::Read, Kind::Group), "reader"),
         (LocalUsers::Keys, Asked::Objects(Access::Write, Kind::Job), "operator"),
         (LocalUsers::As(Role::Reader), Asked::Objects(Access::Write, Kind::Job), "operator"),

@@ -27,6 +27,9 @@ pub(super) fn apply(
     let same = old.filter(|old| old.name == spec.cluster && old.governor == spec.governor && old.store == spec.store);
     let mut wanted = desired::Cluster::of(spec, &resolved.root, cause.clone(), same.map_or(now, |same| same.at));
     wanted.network = network;
+    for (name, scripts) in &mut wanted.scripts {
+        super::user::of_scripts(view, resolved, name, scripts);
+    }
     wanted.is_drill = old.is_some_and(|old| old.is_drill && old.name == wanted.name);
     let settings = desired::Cluster::settings;
     if same.is_none_or(|same| same.root != wanted.root || settings(same) != settings(&wanted)) {

@@ -39,14 +39,9 @@ pub enum OrderError {
     /// An address pool refuses it.
     #[error(transparent)]
     Pool(#[from] crate::features::pool::PoolError),
-    /// Agents of an earlier release could not read what the command would write.
-    #[error("`{feature}` is too new for the agent on {}\n  upgrade Regrow there first", .nodes.join(", "))]
-    Unsupported {
-        /// See [`regrow_model::feature::Feature::as_str`].
-        feature: &'static str,
-        /// The nodes that lack it, with their versions.
-        nodes: Vec<String>,
-    },
+    /// It must wait for the end of an upgrade.
+    #[error(transparent)]
+    Upgrade(#[from] regrow_model::format::UnfinishedUpgrade),
     /// The command would write a record that this agent does not understand.
     #[error("cannot change the record {key}: {why}\n  ask an agent of the newer release, or upgrade this one")]
     UnknownRecord {
@@ -151,6 +146,12 @@ pub enum OrderError {
         /// The requested size.
         size: u32,
     },
+    /// The group keeps data as the agent's user, and its spec names no user. The unprivileged one may not get that data.
+    #[error(
+        "group/{0} keeps its data as root, and its spec names no `user`; nothing was changed\n  \
+         add `user: root` to keep it so, or `user: unprivileged` to restart it as that user"
+    )]
+    DataOfRoot(Name),
     /// The spec is another cluster's: it would stop all that this one runs. The caller's fault, if it was not meant.
     #[error(
         "the spec is for cluster `{wanted}`, but this agent runs cluster `{cluster}`; nothing was changed\n  \

@@ -7,9 +7,7 @@ pub(crate) mod applied;
 pub(crate) mod cluster;
 mod define;
 pub(crate) mod difference;
-pub mod edition;
 mod error;
-mod feature;
 pub(crate) mod node;
 mod order;
 mod resolve;
@@ -18,13 +16,12 @@ mod store;
 #[cfg(test)]
 mod tests;
 mod unknown;
+mod user;
 
 pub use applied::Applied;
 pub use define::pinned;
 pub use difference::{Difference, Verb};
 pub use error::OrderError;
-pub use feature::require;
-pub(crate) use feature::supported;
 pub use node::{move_instance, node_goal};
 pub use order::{halt, pause, replace, restart, resume, scale};
 pub use resolved::Resolved;
@@ -36,7 +33,10 @@ pub(crate) use unknown::understood;
 use crate::features::{app, data, network, route, secret};
 use regrow_model::app::{owner, stays};
 use regrow_model::event::{Draft, EventKind};
-use regrow_model::{CauseId, Kind, Ref, Time, View};
+use regrow_model::format::{self, UnfinishedUpgrade};
+use regrow_model::key::{Change, Record};
+use regrow_model::process::UNPRIVILEGED_USER;
+use regrow_model::{CauseId, Definition, Key, Kind, Recorded, Ref, Time, View};
 
 /// Refuses a spec of another cluster than the one that is there, unless it was said that it may take its place: what the
 /// other spec does not name would be removed, and that is everything. The same goes for the spec of an app.
@@ -56,9 +56,24 @@ pub fn same_cluster(view: &View, resolved: &Resolved) -> Result<(), OrderError> 
 /// Refuses a spec that does not fit the deploys, routes, network and secrets of the cluster.
 pub fn check(view: &View, resolved: &Resolved) -> Result<(), OrderError> {
     app::settings::check(view, resolved)?;
+    user::check(view, resolved)?;
     route::check_spec(view, resolved)?;
     network::check_spec(view, resolved)?;
     Ok(secret::check(view, resolved)?)
+}
+
+/// Refuses the changes that must wait for the end of an upgrade.
+///
+/// A removed app would leave its data without the app's names, and the previous release lacks the unprivileged user.
+pub(crate) fn fits_format(view: &View, recorded: &Recorded) -> Result<(), UnfinishedUpgrade> {
+    let is_unknown = |user: &Option<String>| user.as_deref() == Some(UNPRIVILEGED_USER) && format::has_old_agent(view);
+    let must_wait = |change: &Change| match change {
+        Change::Delete(Key::DesiredDeploy(_)) => true,
+        Change::Put(Record::DesiredGroup(_, group)) => is_unknown(&group.spec.user),
+        Change::Put(Record::Cluster(cluster)) => cluster.scripts.values().any(|scripts| is_unknown(&scripts.user)),
+        _ => false,
+    };
+    if recorded.changes.iter().any(must_wait) { format::require_current(view) } else { Ok(()) }
 }
 
 /// Refuses a spec that would start an instance without its data, unless that is confirmed. To replace the cluster confirms it.
@@ -75,10 +90,13 @@ pub fn apply(view: &View, resolved: &Resolved, cause: &CauseId, now: Time) -> Ap
     let name = &resolved.spec.cluster;
     let mut applied = Applied::default();
     cluster::apply(view, resolved, network::resolve(view, &resolved.spec.network), cause, now, &mut applied);
-    edition::apply(view, &resolved.spec, &mut applied);
     let mut definitions = resolved.definitions();
-    edition::complete_routes(view, &resolved.spec, &mut definitions);
     for (object, definition) in &mut definitions {
+        match definition {
+            Definition::Route(route) => route.apply_defaults(),
+            Definition::Group { spec, .. } => user::of_group(view, resolved, &object.name, spec),
+            _ => {}
+        }
         define::keep_folder(view, &object.name, definition);
         applied.define(view, object, definition, cause, now);
     }

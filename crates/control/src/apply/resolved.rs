@@ -22,6 +22,9 @@ pub struct Resolved {
     /// Instances may start without the data that they had.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub orphan_data: bool,
+    /// It is applied at the start of an agent, so nobody sees its changes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub shows_no_plan: bool,
     /// Each template's sources, in the order of its files.
     pub sources: BTreeMap<Name, Vec<desired::Source>>,
     /// The images that the spec's image names resolve to now, by name: see [`desired::Group::pinned`].

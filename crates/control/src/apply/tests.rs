@@ -3,9 +3,8 @@
 use super::*;
 use crate::world::name;
 use regrow_model::desired::NodeGoal;
-use regrow_model::feature::Feature;
 use regrow_model::key::{Change, Record};
-use regrow_model::{InstanceId, Key, Name, Recorded, Revision, desired, observed};
+use regrow_model::{InstanceId, Recorded, Revision, desired, observed};
 use std::assert_matches;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -20,7 +19,7 @@ templates:
   list: {source: list.j2, destination: list}
 ";
 
-fn resolved(spec: &str) -> Resolved {
+pub(super) fn resolved(spec: &str) -> Resolved {
     let files = [("regrow.yaml".to_owned(), spec.to_owned())];
     let sources = BTreeMap::from([("list.j2".to_owned(), "{{ services.web | length }}\n".to_owned())]);
     resolve("/srv", &files, &sources).unwrap_or_else(|errors| panic!("{}", errors.render(&files, false)))
@@ -83,8 +82,8 @@ fn the_size_of_a_group_on_each_node_is_no_difference() {
 fn the_node_of_a_lost_store_can_be_removed() {
     let mut view = applied(View::default(), SPEC);
     let hosts = |since| observed::Node { since: Time(since), hosts_store: true, ..observed::Node::default() };
-    view.put(Record::Node(name("n1"), hosts(1)), Revision(8));
-    view.put(Record::Node(name("n2"), hosts(2)), Revision(9));
+    view.put(Record::Node(name("n1"), Box::new(hosts(1))), Revision(8));
+    view.put(Record::Node(name("n2"), Box::new(hosts(2))), Revision(9));
     let stop = |node: &str| node_goal(&view, &name(node), Some(NodeGoal::Stop), None, &cause(), Time(3));
     assert!(stop("n1").is_ok());
     assert_matches!(stop("n2"), Err(OrderError::HostsStore { .. }));
@@ -267,7 +266,6 @@ routes: {routes: {port: 81, service: services}}
         "pools",
         "proxy",
         "network",
-        "edition",
         "runtimes",
         "registries",
         "backups",
@@ -316,38 +314,4 @@ fn a_group_can_change_between_instances_and_machines() {
     assert_eq!(scaled.machine_groups[&name("db")].spec.capacity.target, 7);
     let back = applied(scaled, SPEC);
     assert_eq!((back.groups.len(), back.machine_groups.len()), (2, 0));
-}
-
-#[test]
-fn a_feature_that_a_node_lacks_is_refused() {
-    let mut view = View::default();
-    for (node, version, features) in [("n1", "0.2.0", Feature::known()), ("n2", "0.1.0", Default::default())] {
-        let record = observed::Node { version: version.to_owned(), features, ..Default::default() };
-        view.put(Record::Node(Name::new(node).expect("a name"), record), Revision(1));
-    }
-    let check = |view: &View, spec: &str| supported(view, &apply(view, &resolved(spec), &cause(), Time(1)).recorded);
-    assert_eq!(check(&view, SPEC), Ok(()));
-    let newer = SPEC.replace("{tcp: true}", "{http: /up, headers: {Host: shop.example}}");
-    let refusal = check(&view, &newer).expect_err("n2 lacks it").to_string();
-    assert!(refusal.starts_with("`check.headers` is too new for the agent on n2 (0.1.0)\n"), "{refusal}");
-    view.delete(&Key::Node(Name::new("n2").expect("a name")));
-    assert_eq!(check(&view, &newer), Ok(()));
-}
-
-/// The first release knew neither orders for nodes nor a replicated store. Its record tells it from the second.
-#[test]
-fn a_drain_is_refused_while_an_agent_would_ignore_it() {
-    let drain = |http: Option<&str>| {
-        let (mut view, node) = (View::default(), Name::new("n1").expect("a name"));
-        let record = observed::Node { version: "0.1.0".into(), http: http.map(Into::into), ..Default::default() };
-        view.put(Record::Node(node.clone(), record), Revision(1));
-        let recorded =
-            super::node_goal(&view, &node, Some(regrow_model::desired::NodeGoal::Drain), None, &cause(), Time(1));
-        supported(&view, &recorded.expect("an order")).and(super::require(&view, Feature::ReplicatedStore))
-    };
-    assert!(
-        drain(None)
-            .is_err_and(|error| error.to_string().starts_with("`node drain` is too new for the agent on n1 (0.1.0)"))
-    );
-    assert!(drain(Some("http://10.0.0.1:8500")).is_ok());
 }

@@ -2,9 +2,7 @@
 
 use crate::apply::{self, Difference, OrderError, Replication, Resolved};
 use crate::features::{app, data, database, machines, network, pool, registry, route, secret};
-use regrow_model::app::Edition;
 use regrow_model::desired::{NodeGoal, StoreMembers};
-use regrow_model::feature::Feature;
 use regrow_model::{CauseId, InstanceId, Name, Recorded, Revision, Time, View};
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -69,8 +67,6 @@ pub enum Command {
     Upload(Name, Box<app::Upload>),
     /// An everyday command on this app.
     App(Name, Box<app::Operation>),
-    /// Choose the edition of a new cluster. One that has a spec or an app stays as it is.
-    FirstEdition(Edition),
     /// Make the private network the default of a cluster. One that has a spec stays as it is.
     DefaultNetwork,
     /// Change the canary of this group.
@@ -141,7 +137,7 @@ impl Command {
     pub fn work_out(&self, view: &View, cause: &CauseId, now: Time) -> Result<(Vec<Difference>, Recorded), OrderError> {
         let plain = |recorded| {
             apply::understood(view, &recorded)?;
-            apply::supported(view, &recorded)?;
+            apply::fits_format(view, &recorded)?;
             Ok((Vec::new(), recorded))
         };
         match self {
@@ -149,7 +145,7 @@ impl Command {
                 apply::same_cluster(view, resolved)?;
                 apply::check(view, resolved)?;
                 let applied = apply::apply(view, resolved, cause, now);
-                apply::supported(view, &applied.recorded)?;
+                apply::fits_format(view, &applied.recorded)?;
                 apply::keeps_data(view, resolved, &applied)?;
                 Ok((applied.differences, applied.recorded))
             }
@@ -172,10 +168,7 @@ impl Command {
             }
             Command::Tag(node, tags) => plain(crate::workers::set_tags(view, node, tags, cause)?),
             Command::Move { instance, node } => plain(apply::move_instance(view, instance, node, cause, now)?),
-            Command::Data(instance, request) => {
-                apply::require(view, Feature::DataIdentity)?;
-                plain(request.work_out(view, instance, cause, now)?)
-            }
+            Command::Data(instance, request) => plain(request.work_out(view, instance, cause, now)?),
             Command::Backup(request) => plain(request.work_out(view, cause, now)?),
             Command::Database(name, request) => plain(request.work_out(view, name, cause, now)?),
             Command::Replicate(Some(_)) if secret::encrypts_store(view) => Err(secret::SecretError::NotEmbedded.into()),
@@ -186,7 +179,6 @@ impl Command {
             Command::Deploy(name, request) => plain(request.work_out(view, name, cause, now)?),
             Command::Upload(name, upload) => plain(upload.work_out(view, name, cause, now)?),
             Command::App(name, operation) => plain(operation.work_out(view, name, cause, now)?),
-            Command::FirstEdition(edition) => plain(apply::edition::choose_first(view, *edition)),
             Command::DefaultNetwork => plain(network::make_default(view, cause)?),
             Command::Canary(group, request) => plain(request.work_out(view, group, cause)?),
             Command::By(caller, command) => {

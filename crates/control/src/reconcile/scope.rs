@@ -86,9 +86,7 @@ impl Scope {
             | Key::Tunnel(node) => Scope::Node(node.clone()),
             Key::Template(..) | Key::Proxy(_) => Scope::Topic(Topic::Pools),
             Key::Registration(..) | Key::RegisteredNode(_) => Scope::Topic(Topic::Registry),
-            Key::DesiredDeploy(_) | Key::Deploy(_) | Key::Release(..) | Key::Commit(..) | Key::Edition => {
-                Scope::Topic(Topic::Deploys)
-            }
+            Key::DesiredDeploy(_) | Key::Deploy(_) | Key::Release(..) | Key::Commit(..) => Scope::Topic(Topic::Deploys),
             Key::DesiredSchedule(_)
             | Key::StoreMembers
             | Key::StoreMember(_)
@@ -110,6 +108,7 @@ impl Scope {
             Key::DesiredTunnel(_)
             | Key::Cluster
             | Key::DefaultNetwork
+            | Key::Format
             | Key::Pause
             | Key::Halt
             | Key::DesiredService(_)

@@ -46,7 +46,7 @@ impl Snapshot {
     pub fn of_spec(&self, resolved: &Resolved, now: Time) -> Result<(Vec<Difference>, Plan), OrderError> {
         apply::check(&self.view, resolved)?;
         let applied = apply::apply(&self.view, resolved, &CauseId::new(now, 0), now);
-        apply::supported(&self.view, &applied.recorded)?;
+        apply::fits_format(&self.view, &applied.recorded)?;
         Ok((applied.differences, self.plan_after(applied.recorded, self.leads, now)))
     }
 

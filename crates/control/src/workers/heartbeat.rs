@@ -60,9 +60,9 @@ impl<T: Copy + Sub<Output = Duration>> LeaseKeeper<T> {
         }
     }
 
-    /// Takes the terms of the welcome. An earlier release names no length.
-    pub fn welcome(&mut self, length: Option<Duration>, may_ping_one_way: bool) {
-        self.length = length.unwrap_or(SHORT_LEASE);
+    /// Takes the terms of the welcome.
+    pub fn welcome(&mut self, length: Duration, may_ping_one_way: bool) {
+        self.length = length;
         self.may_ping_one_way = may_ping_one_way;
     }
 
@@ -161,7 +161,7 @@ mod tests {
     fn heartbeats(may_ping_one_way: bool, left: impl IntoIterator<Item = u64>) -> String {
         let length = Duration::from_secs(20);
         let mut keeper = LeaseKeeper::new(Duration::ZERO);
-        keeper.welcome(Some(length), may_ping_one_way);
+        keeper.welcome(length, may_ping_one_way);
         keeper.renewed();
         left.into_iter()
             .map(|left| format!("{:?}", keeper.beat(length - Duration::from_millis(left))).remove(0))

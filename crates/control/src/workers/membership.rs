@@ -3,13 +3,11 @@
 //! Workers are no members of gossip, but have the same records. So `member::confirm` replaces their instances by the same rules.
 
 use super::{tags, writes};
-use crate::apply;
 use crate::features::member::{FailedShare, unlist, withdraw};
 use crate::features::span;
 use crate::reconcile::Transaction;
 use regrow_model::desired::NodeGoal;
 use regrow_model::event::EventKind;
-use regrow_model::feature::Feature;
 use regrow_model::key::{Change, Record};
 use regrow_model::observed::{Member, Node};
 use regrow_model::worker::{Session, WorkerSettings};
@@ -68,9 +66,6 @@ pub fn admit(
             "{worker} is the name of a control node: choose another, or run `regrow node remove {worker}`"
         ));
     }
-    if before.is_none() {
-        apply::require(view, Feature::Workers).map_err(|error| error.to_string())?;
-    }
     let mut changes = vec![Change::Put(Record::Session(worker.clone(), Session { control: control.clone() }))];
     let settings = view.workers.get(worker);
     match settings {
@@ -103,7 +98,7 @@ pub fn admit(
     }
     if is_first || view.nodes.get(worker).is_none_or(|it| it.away) {
         let node = Node { worker: true, away: false, hosts_store: false, etcd: Vec::new(), ..node };
-        changes.push(Change::Put(Record::Node(worker.clone(), node)));
+        changes.push(Change::Put(Record::Node(worker.clone(), Box::new(node))));
     }
     Ok(writes::transaction(view, changes, [Key::Node(worker.clone()), Key::Member(worker.clone())]))
 }
@@ -112,7 +107,9 @@ pub fn admit(
 pub fn depart(view: &View, worker: &Name, session: Revision, departure: Departure, now: Time) -> Option<Transaction> {
     let node = view.nodes.get(worker).filter(|_| is_connected(view, worker, session))?;
     let changes = match departure {
-        Departure::Restart => vec![Change::Put(Record::Node(worker.clone(), Node { away: true, ..Node::clone(node) }))],
+        Departure::Restart => {
+            vec![Change::Put(Record::Node(worker.clone(), Box::new(Node { away: true, ..Node::clone(node) })))]
+        }
         Departure::Final => {
             gone(view, &view.sessions.get(worker)?.control, worker, Standing::Left, "its agent has ended", now)?
         }

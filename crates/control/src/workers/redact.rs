@@ -12,6 +12,7 @@ pub(super) fn json(view: &View, key: &Key, with_details: bool) -> Option<Arc<[u8
     match key {
         Key::Cluster => edited(view.cluster.as_ref(), true, for_workers),
         Key::DefaultNetwork => whole(view.default_network.as_ref()),
+        Key::Format => whole(view.format.as_ref()),
         Key::Halt => whole(view.halt.as_ref()),
         Key::DesiredTemplate(name) => whole(view.templates.get(name)),
         Key::Query(id) => whole(view.queries.get(id)),

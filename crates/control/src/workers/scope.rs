@@ -23,6 +23,9 @@ pub(super) fn topics(view: &View, worker: &Name, interests: &Interests, shared: 
     for (_, assignment) in view.assignments.on(worker) {
         topics.extend(assignment.workload.secrets().values().map(|it| Topic::Secret(it.secret.name.clone())));
         topics.extend(assignment.workload.connectivity().links.values().map(|it| Topic::service(it.service.as_str())));
+        // Without the private network, the firewall of a sandbox knows the other nodes by their addresses.
+        let is_private = assignment.workload.connectivity().private_address.is_some();
+        topics.extend(assignment.workload.sandbox().filter(|_| !is_private).map(|_| Topic::AllNodes));
     }
     topics.extend(image::retried_groups(view, worker).into_iter().cloned().map(Topic::Pull));
     topics.extend(credentials(view, worker).filter_map(|it| it.secret.clone()).map(Topic::Secret));

@@ -3,7 +3,6 @@ use crate::reconcile::Transaction;
 use crate::world::{Fate, World, id, name};
 use regrow_model::desired::NodeGoal;
 use regrow_model::event::EventKind;
-use regrow_model::feature::Feature;
 use regrow_model::key::{Change, Record};
 use regrow_model::observed::{Data, Endpoint, EndpointState, Instance, Node, WorldErrorKind};
 use regrow_model::registry::Id;
@@ -18,7 +17,7 @@ type Records = BTreeMap<String, (Arc<[u8]>, Revision)>;
 /// The control node `n1` and its workers `n2`, `n3`, …. `web` runs on the first two, and `db` on `n3`.
 fn cluster(workers: usize) -> World {
     let mut world = World::new();
-    world.put(Record::Node(name("n1"), node("n1")));
+    world.put(Record::Node(name("n1"), Box::new(node("n1"))));
     (2..workers + 2).for_each(|number| connect(&mut world, &format!("n{number}")));
     for (group, nodes) in [("web", &["n2", "n3"][..]), ("db", &["n3"])] {
         world.service(group, json!({"checks": [{"http": format!("/password-of-{group}"), "fall": 1}]}));
@@ -29,7 +28,7 @@ fn cluster(workers: usize) -> World {
 }
 
 fn node(name: &str) -> Node {
-    Node { address: name.replace('n', "127.0.0."), features: Feature::known(), ..Node::default() }
+    Node { address: name.replace('n', "127.0.0."), ..Node::default() }
 }
 
 fn admission(world: &World, worker: &str, record: Node, is_first: bool) -> Result<Transaction, String> {
@@ -233,7 +232,7 @@ fn a_worker_writes_the_intent_of_other_starts() {
         json!({"placement": {"nodes": ["n1"]}}),
     ] {
         let mut world = World::new();
-        world.put(Record::Node(name("n1"), node("n1")));
+        world.put(Record::Node(name("n1"), Box::new(node("n1"))));
         connect(&mut world, "n2");
         let mut group = json!({"size": 1, "service": null, "placement": {"nodes": ["n2"]}});
         group.as_object_mut().unwrap().extend(spec.as_object().unwrap().clone());
@@ -284,14 +283,21 @@ fn a_new_session_is_one_write_and_ends_the_old_feed() {
 }
 
 #[test]
+fn a_worker_gets_the_format() {
+    let view = cluster(2).view;
+    let mut keys = BTreeSet::new();
+    super::topic::Topic::Cluster.keys(&view, &mut keys);
+    assert!(keys.contains(&Key::Format));
+    assert_eq!(super::redact::json(&view, &Key::Format, false).as_deref(), Some(&b"16"[..]));
+}
+
+#[test]
 fn a_worker_takes_no_name_and_no_tags() {
     let mut world = cluster(2);
     assert!(admission(&world, "n1", node("n1"), true).unwrap_err().contains("name of a control node"));
     let tagged = Node { tags: [("role".to_owned(), "vault".to_owned())].into(), ..node("n2") };
     commit(admission(&world, "n2", tagged, true).unwrap(), &mut world);
     assert_eq!(world.view.tags(&name("n2")), Some(&BTreeMap::new()));
-    world.node("n8", json!({}));
-    assert!(admission(&world, "n9", node("n9"), true).unwrap_err().contains("n8 (0.1.0)"));
 }
 
 /// A control node whose view still has the instance here must not let the write through.

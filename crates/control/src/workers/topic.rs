@@ -49,6 +49,7 @@ impl Topic {
         let mut topics = match key {
             Key::Cluster
             | Key::DefaultNetwork
+            | Key::Format
             | Key::Halt
             | Key::DesiredTemplate(_)
             | Key::Query(_)
@@ -83,7 +84,6 @@ impl Topic {
             Key::Secret(name) => vec![Topic::Secret(name.clone())],
             Key::Pause
             | Key::DnsName(_)
-            | Key::Edition
             | Key::DesiredMachines(_)
             | Key::DesiredJob(_)
             | Key::DesiredSchedule(_)
@@ -129,7 +129,7 @@ impl Topic {
         let report = |(name, node): &(Name, Name)| Key::Template(name.clone(), node.clone());
         match self {
             Topic::Cluster => {
-                keys.extend([Key::Cluster, Key::DefaultNetwork, Key::Halt]);
+                keys.extend([Key::Cluster, Key::DefaultNetwork, Key::Format, Key::Halt]);
                 keys.extend(view.templates.keys().cloned().map(Key::DesiredTemplate));
                 keys.extend(view.tunnels.keys().cloned().map(Key::DesiredTunnel));
                 keys.extend(view.queries.keys().cloned().map(Key::Query));

@@ -5,7 +5,6 @@
 
 mod build;
 mod commit;
-mod edition;
 mod git_url;
 mod names;
 mod owners;
@@ -20,7 +19,6 @@ mod tree;
 
 pub use build::{BuildRecord, LayerKind, PinnedPackage};
 pub use commit::{ArchivedCommit, BadCommitId, Commit, CommitId, CommitInfo, Source, Verdict};
-pub use edition::{Edition, Rules, UnknownEdition};
 pub use git_url::{GitUrl, is_ref_name};
 pub use names::Prefix;
 pub use owners::Owners;
@@ -28,7 +26,7 @@ pub use privilege::{Privilege, Privileges};
 pub use project::{Fingerprint, Project, RemovedApp, Repository};
 pub use records::{App, owner, stays};
 pub use release::{Release, ReleaseObject, UsedFiles};
-pub use settings::{AppSettings, KeptNames, SettingsChange, Variables, secret_of};
+pub use settings::{AppSettings, KeptNames, SandboxChoice, SettingsChange, Variables, secret_of};
 pub use start_checks::{SiteRequest, StartChecks};
 pub use state::{Checkout, Current, DeployState, Phase, Rollout};
 pub use tree::{BuiltImage, CommitFile, CommitFiles, Encryption, LAUNCHER, Tree, TreeEntry, join};

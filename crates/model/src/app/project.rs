@@ -35,7 +35,7 @@ pub struct RemovedApp {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub renamed: Option<Name>,
     /// Its data needs its names, and may need its passwords and keys.
-    #[serde(default, skip_serializing_if = "AppSettings::is_default")]
+    #[serde(default)]
     pub settings: AppSettings,
 }
 

@@ -1,6 +1,6 @@
 //! What a commit makes the cluster run.
 
-use super::{AppSettings, KeptNames, Variables};
+use super::{AppSettings, Variables};
 use crate::{Definition, Digest, Name, Ref, spec};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -13,16 +13,13 @@ pub struct Release {
     /// The groups that run once before `objects` are applied.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub commands: BTreeMap<Ref, ReleaseObject>,
-    /// The app's edition, variables and domains.
-    #[serde(default, skip_serializing_if = "AppSettings::is_default")]
+    /// The app's variables, domains and other settings.
+    #[serde(default)]
     pub settings: AppSettings,
     /// The app's variables in each object that does not have exactly those of `settings`: its spec sets one itself, or it is
     /// a database that was not restarted for them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub other_variables: BTreeMap<Ref, Variables>,
-    /// Its variables, if they come from an `--env-file` of edition 1. After a rollback they differ from the last file's.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub file_variables: Option<Variables>,
 }
 
 /// One object of a release.
@@ -88,20 +85,9 @@ impl Release {
         })
     }
 
-    /// The names that its app keeps if its names become local, or has kept then.
-    pub fn kept_names(&self) -> KeptNames {
-        if self.settings.rules.local_names {
-            return self.settings.kept_names.clone();
-        }
-        let mut names = KeptNames::default();
-        for (object, released) in self.all() {
-            names.objects.insert(object.name.to_string());
-            if let Definition::Group { spec, .. } = &released.definition {
-                let volumes = spec.volumes.iter().filter(|volume| !volume.is_path());
-                names.in_docker.extend(volumes.map(|volume| &volume.source).chain(&spec.networks).cloned());
-            }
-        }
-        names
+    /// The app's variables in it.
+    pub fn variables(&self) -> Variables {
+        self.settings.variables.clone().unwrap_or_default()
     }
 
     /// One of its objects or commands.

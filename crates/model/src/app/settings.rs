@@ -1,6 +1,6 @@
 //! The settings of an app that are in none of its files.
 
-use super::{BuildRecord, Edition, Rules};
+use super::BuildRecord;
 use crate::database::{AppDatabase, DatabaseChange};
 use crate::spec::{EnvironmentValue, Route};
 use crate::{Domain, Name};
@@ -15,11 +15,15 @@ pub type Variables = BTreeMap<String, EnvironmentValue>;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct AppSettings {
-    /// The edition that `rules` come from.
-    pub edition: Edition,
-    /// The app's defaults.
-    pub rules: Rules,
-    /// `None`: those of the last `--env-file`, which edition 1 keeps outside of releases.
+    /// The default of the spec's `sandbox`.
+    pub sandbox: SandboxChoice,
+    /// The default of the spec's `builder.place` is `local`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub builds_locally: bool,
+    /// Compose's override file is read only if `--file` names it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub skips_compose_override: bool,
+    /// `None`: it has never had any.
     pub variables: Option<Variables>,
     /// For each secret that a Compose file has brought along, the stored one with this release's value.
     pub secrets: BTreeMap<Name, Name>,
@@ -41,6 +45,19 @@ pub struct AppSettings {
     pub has_had_route: bool,
 }
 
+/// Whether an app runs in a sandbox, unless its spec says so.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum SandboxChoice {
+    /// It does.
+    #[default]
+    On,
+    /// A person has turned it off.
+    Off,
+    /// It has run without one since before that was the default, and nobody has been asked.
+    Undecided,
+}
+
 /// Names that stay as they are, so that nothing restarts and no volume starts empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -49,18 +66,20 @@ pub struct KeptNames {
     pub objects: BTreeSet<String>,
     /// Those of Docker's volumes and networks.
     pub in_docker: BTreeSet<String>,
+    /// Those of objects outside the app, which its spec need not list in `external`.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub external: BTreeSet<String>,
 }
 
 /// A difference to whichever settings are current when its turn comes, so that concurrent changes add up.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct SettingsChange {
-    /// The edition that was asked for.
-    pub edition: Option<Edition>,
+    /// Turns the sandbox on or off.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sandbox: Option<bool>,
     /// `None` removes a variable.
     pub variables: BTreeMap<String, Option<EnvironmentValue>>,
-    /// An `--env-file` of edition 1 replaces all variables.
-    pub resets_variables: bool,
     /// Databases get the variables too, and restart for them.
     pub reaches_databases: bool,
     /// Replaces [`AppSettings::secrets`], unless it is empty.
@@ -78,29 +97,40 @@ pub struct SettingsChange {
 }
 
 impl AppSettings {
-    /// Those of a new app.
-    pub fn of_edition(edition: Edition) -> AppSettings {
-        AppSettings { edition, rules: edition.rules(), ..AppSettings::default() }
+    /// The first settings of a preview of this app.
+    pub fn for_preview(&self) -> AppSettings {
+        AppSettings {
+            sandbox: self.sandbox,
+            builds_locally: self.builds_locally,
+            skips_compose_override: self.skips_compose_override,
+            kept_names: KeptNames { external: self.kept_names.external.clone(), ..KeptNames::default() },
+            ..AppSettings::default()
+        }
     }
 
     /// Gives one of the app's routes the defaults that its spec leaves open.
     pub fn complete_route(&self, route: &mut Route) {
-        if self.rules.route_defaults {
-            route.apply_edition_defaults();
-        }
+        route.apply_defaults();
         if self.uses_socket_io && route.port.is_none() && route.service.is_some() {
             route.sticky.get_or_insert(true);
         }
     }
 
-    /// Whether release 0.2.0 has all of them.
-    pub fn is_default(&self) -> bool {
-        *self == AppSettings::default()
-    }
-
     /// The stored secrets with its values.
     pub fn stored_secrets(&self) -> impl Iterator<Item = &Name> {
         self.variables.iter().flat_map(Variables::values).filter_map(secret_of).chain(self.secrets.values())
+    }
+}
+
+impl SandboxChoice {
+    /// The choice of a person.
+    pub fn of(is_wanted: bool) -> SandboxChoice {
+        if is_wanted { SandboxChoice::On } else { SandboxChoice::Off }
+    }
+
+    /// Whether groups and jobs get a sandbox by default.
+    pub fn is_on(self) -> bool {
+        self == SandboxChoice::On
     }
 }
 

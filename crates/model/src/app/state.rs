@@ -18,7 +18,7 @@ pub struct DeployState {
     pub current: Option<Current>,
     /// The commit that is being rolled out or back.
     pub rollout: Option<Rollout>,
-    /// The commit that `regrow deploy back` asked for, until its rollout starts.
+    /// The commit that `regrow rollback` asked for, until its rollout starts.
     pub back: Option<Current>,
     /// Why no commit is applied and no drift is reverted.
     pub paused: Option<String>,

@@ -1,8 +1,8 @@
 //! The table of objects and records. From a row follow the key in the store, its text, the record's type and the field
 //! of [`View`] that holds it.
 //!
-//! Values are JSON, so that any etcd client can read them. Keys and fields of values are released: they are never
-//! renamed.
+//! Values are JSON, so that any etcd client can read them. A change of a key or of a field's meaning needs a
+//! [`crate::migration`].
 //!
 //! A new section of the spec is a row in each of the two tables.
 
@@ -18,7 +18,7 @@ pub use events::Events;
 pub use indexes::{Endpoints, HasNode, InstanceTable};
 pub use unknown::Unknown;
 
-use crate::app::{ArchivedCommit, Checkout, DeployState, Edition, Owners, Release};
+use crate::app::{ArchivedCommit, Checkout, DeployState, Owners, Release};
 use crate::backup::{BackupCatalog, BackupStop, ClusterBackups, RecoveryKey, Restore};
 use crate::condition::Condition;
 use crate::database::DatabaseRecord;
@@ -75,8 +75,8 @@ records! {
     Pause = "desired/pause", desired::Pause, pause: Option<Entry<desired::Pause>>;
     /// The request that everything stops.
     Halt = "desired/halt", desired::Halt, halt: Option<Entry<desired::Halt>>;
-    /// The edition of new apps; none for edition 1.
-    Edition = "desired/edition", Edition, edition: Option<Entry<Edition>>;
+    /// The number of the store's format. See [`crate::format`].
+    Format = "format", u32, format: Option<Entry<u32>>;
     /// The private network, if it is on by default.
     DefaultNetwork = "desired/network", crate::tunnel::DefaultNetwork,
         default_network: Option<Entry<crate::tunnel::DefaultNetwork>>;
@@ -114,7 +114,7 @@ records! {
     Assignment(instance: InstanceId) = "desired/instance", Box<desired::Assignment>,
         assignments: InstanceTable<desired::Assignment>;
     /// A node.
-    Node(name: Name) = "observed/node", observed::Node,
+    Node(name: Name) = "observed/node", Box<observed::Node>,
         nodes: BTreeMap<Name, Entry<observed::Node>>;
     /// The connection of a worker.
     Session(node: Name) = "observed/session", Session, sessions: BTreeMap<Name, Entry<Session>>;

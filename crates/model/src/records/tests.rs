@@ -23,7 +23,7 @@ fn keys_stay() {
         "/regrow/desired/cluster",
         "/regrow/desired/pause",
         "/regrow/desired/halt",
-        "/regrow/desired/edition",
+        "/regrow/format",
         "/regrow/desired/network",
         "/regrow/desired/service/web",
         "/regrow/desired/group/web",

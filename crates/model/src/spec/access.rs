@@ -36,16 +36,6 @@ impl Access {
     pub fn is_default(&self) -> bool {
         *self == Access::default()
     }
-
-    /// Whether it needs [`crate::feature::Feature::AppPermissions`].
-    pub(crate) fn has_apps(&self) -> bool {
-        self.ldap.iter().any(|ldap| !ldap.apps.is_empty()) || self.oidc.iter().any(|oidc| !oidc.apps.is_empty())
-    }
-
-    /// Whether it needs [`crate::feature::Feature::LoginOptions`].
-    pub(crate) fn has_options(&self) -> bool {
-        self.ldap.iter().any(|it| !it.fallback_urls.is_empty()) || self.oidc.iter().any(|it| it.device.is_some())
-    }
 }
 
 /// A directory of accounts and groups.
@@ -73,6 +63,9 @@ pub struct Ldap {
     pub filter: String,
     /// The role of each group's members, by the group's `cn` or DN. The highest role counts.
     pub groups: BTreeMap<String, Role>,
+    /// Whether an account's primary group counts among its groups. Default: true.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub primary_groups: Option<bool>,
     /// The groups that may view or deploy single apps, by the app's first name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub apps: BTreeMap<Name, AppAccess>,

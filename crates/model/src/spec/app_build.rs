@@ -20,7 +20,7 @@ pub struct PackageSpec {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Builder {
-    /// `server` or `local`. Default: `server` in edition 2, and for an app that was last built there.
+    /// `server` or `local`. Default: `server`, unless a process has no sandbox.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub place: Option<BuildPlace>,
     /// The longest time for a build. Default 30 min.
@@ -131,7 +131,7 @@ impl Runtimes {
 }
 
 impl ImageSource {
-    /// Tells the images of one app apart. Without options it is the folder, as in release 0.2.0.
+    /// Tells the images of one app apart. Without options it is the folder.
     pub fn key(&self) -> String {
         if self.build == ImageBuild::default() { self.folder.clone() } else { format!("/{}", Digest::of_json(self)) }
     }

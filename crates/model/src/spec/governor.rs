@@ -48,14 +48,6 @@ impl Budget {
     pub fn is_shared(&self) -> bool {
         self.scope == Some(BudgetScope::Cluster)
     }
-
-    /// A note for a spec that sets a budget without a scope, and may have been written for release 0.1.0.
-    pub fn scope_note(&self) -> Option<&'static str> {
-        (self.scope.is_none() && *self != Budget::default()).then_some(
-            "`governor.budget` counts for each group; add `scope: cluster` for one budget as in 0.1.0, or `scope: group` to \
-             hide this note",
-        )
-    }
 }
 
 impl Default for Budget {

@@ -41,7 +41,7 @@ pub struct Group {
     /// those of `command`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub data: Vec<String>,
-    /// Whether and how its data is backed up. Default: true in edition 2, and if the cluster's spec has `backups`.
+    /// Whether and how its data is backed up. Default: true, unless the cluster's `backups` are not `enabled`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backup: Option<super::GroupBackup>,
     /// When the node with an instance's data has been failed for so long, the instance starts on another node, on its newest
@@ -89,9 +89,9 @@ pub struct Group {
     /// A text can have `${secret.NAME}` in it, and, as `command` can, `${service.NAME}`, `${instance.NAME}` and `${members.GROUP}`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub environment: BTreeMap<String, EnvironmentValue>,
-    /// User to run as, by name; Regrow itself must run as root for it. Default: Regrow's own user. With `provider: docker`, a
-    /// user inside the container, also as `1000:1000`; default: the image's own. In a sandbox, it names a further user of the
-    /// app, which the nodes need not have.
+    /// User to run as, by name; the agent must run as root for it. Default in the cluster's spec: `unprivileged`, which has no
+    /// account; in an app without a sandbox: the agent's user. With `provider: docker`, a user inside the container, also as
+    /// `1000:1000`; default: the image's own. In a sandbox, it names a further user of the app, which the nodes need not have.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub user: Option<String>,
     /// In an app, whether its instances, checks and shells run in the app's sandbox. Default: the app's `sandbox`.

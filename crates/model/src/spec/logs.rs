@@ -56,11 +56,6 @@ impl LogTarget {
     pub fn secrets(&self) -> impl Iterator<Item = &Secret> {
         self.password.iter().chain(&self.token).chain(self.headers.values().filter_map(TextOrSecret::secret))
     }
-
-    /// Whether it needs [`crate::feature::Feature::LogOptions`].
-    pub(crate) fn has_options(&self) -> bool {
-        self.tenant.is_some() || !self.headers.is_empty() || self.cert.is_some() || self.bulk_settings
-    }
 }
 
 /// How lines are sent.

@@ -113,14 +113,10 @@ pub struct Spec {
     /// The name of the app that this spec describes. Such a spec is deployed, not applied.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub app: Option<Name>,
-    /// The set of defaults of this app; in a cluster's spec, that of its new apps. Default: as it is.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<u32>", range(min = 1, max = 2))]
-    pub edition: Option<crate::app::Edition>,
-    /// In edition 2, the services, groups, volumes and networks outside this app that it uses, by their full names.
+    /// The services, groups, volumes and networks outside this app that it uses, by their full names.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub external: Vec<String>,
-    /// The app's processes run as a user of its own, and reach neither the agent nor other apps. Default: true in edition 2.
+    /// The app's processes run as a user of its own, and reach neither the agent nor other apps. Default: true.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sandbox: Option<bool>,
     /// The exceptions to the closed ports of the app's sandbox.
@@ -186,7 +182,7 @@ pub struct Spec {
     /// What is done for the store.
     #[serde(default, skip_serializing_if = "Store::is_default")]
     pub store: Store,
-    /// Backups of the data of instances. Without this section, only that of edition 2 is backed up, to another node.
+    /// Backups of the data of instances. Without this section, it is backed up each hour, to another node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backups: Option<Box<Backups>>,
     /// Servers that the output of instances and jobs is shipped to.

@@ -264,15 +264,6 @@ impl NotifyTarget {
         self.heartbeat.is_none() && (is_required || is_chosen)
     }
 
-    /// Whether it needs [`crate::feature::Feature::OnCall`].
-    pub(crate) fn has_on_call_keys(&self) -> bool {
-        self.remind_every.is_some()
-            || self.slack_webhook.is_some()
-            || self.pagerduty.is_some()
-            || self.ntfy.is_some()
-            || self.heartbeat.is_some()
-    }
-
     /// The destinations that the file names. The rules accept a target that names one.
     pub fn destinations(&self) -> impl Iterator<Item = Destination<'_>> {
         let NotifyTarget {

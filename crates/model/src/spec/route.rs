@@ -64,16 +64,16 @@ pub struct Route {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub maintenance: Option<String>,
     /// The messages that the proxy receives whole before it forwards them, so that a slow client holds no worker of the service.
-    /// Default: `requests` in edition 2 or with `max_body`, otherwise `off`.
+    /// Default: `requests`; for HTTP/2 without `max_body`, `off`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub buffer: Option<Buffering>,
     /// Responds with 413 to a request with a larger body. Default: no limit.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_body: Option<ByteSize>,
-    /// The headers about the client that the service gets. Default: `full` in edition 2, otherwise `basic`.
+    /// The headers about the client that the service gets. Default: `full`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub forwarded_headers: Option<ForwardedHeaders>,
-    /// Keeps a client on one instance: by a cookie, and without one by its address. Default: on for a Socket.IO app in edition 2.
+    /// Keeps a client on one instance: by a cookie, and without one by its address. Default: on for a Socket.IO app.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sticky: Option<bool>,
     /// Compresses text with gzip, unless the service has.
@@ -264,8 +264,8 @@ impl Route {
         self.path.as_ref().map_or("", |path| path.as_str().trim_end_matches('/'))
     }
 
-    /// Sets the keys that [`crate::app::Rules::route_defaults`] stands for, unless the spec has them.
-    pub fn apply_edition_defaults(&mut self) {
+    /// Sets `forwarded_headers` and `buffer`, unless the spec has them.
+    pub fn apply_defaults(&mut self) {
         if self.port.is_some() || self.service.is_none() {
             return;
         }
@@ -283,16 +283,6 @@ impl Route {
             (None, Some(_)) => Buffering::Requests,
             (None, None) => Buffering::Off,
         }
-    }
-
-    /// Whether it has a key that the first release with routes does not know.
-    pub fn has_options(&self) -> bool {
-        let for_requests = self.buffer.is_some() || self.max_body.is_some() || self.forwarded_headers.is_some();
-        let for_delivery =
-            self.sticky.is_some() || self.forward_auth.is_some() || self.protocol == RouteProtocol::Https;
-        let for_responses =
-            self.compress || !self.headers.is_empty() || self.hsts.is_some() || self.error_page.is_some();
-        for_requests || for_delivery || for_responses
     }
 
     /// The size of `headers` in a response.

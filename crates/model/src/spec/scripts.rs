@@ -25,7 +25,7 @@ pub struct ScriptFolder {
     /// Anybody who reaches the agent may call them, without credentials.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub public: bool,
-    /// User to run as; the agent must run as root for it. Default: the agent's user.
+    /// User to run as; the agent must run as root for it. Default: `unprivileged`, which has no account.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub user: Option<String>,
     /// Variables in addition to those of CGI, and to the node's `PATH`, `HOME` and `LANG`.

@@ -20,6 +20,7 @@ use clock::Clock;
 use regrow_http::Target;
 use regrow_model::app::StartChecks;
 use regrow_model::plan::CheckTarget;
+use regrow_model::process::UNPRIVILEGED_USER;
 use regrow_model::sandbox::Sandbox;
 use regrow_model::secret::SecretVersion;
 use regrow_model::spec::protocol::Protocol;
@@ -337,7 +338,13 @@ impl Probe {
                 sandboxed::run(shim, sandbox, command, &what.directory, environment, timeout).await
             }
             Probe::Script { command, environment } => {
-                match probe::check_exec(command, &what.directory, environment, what.user.as_deref(), timeout).await {
+                let result = match what.user.as_deref() {
+                    Some(UNPRIVILEGED_USER) if rustix::process::geteuid().is_root() => {
+                        sandboxed::run_unprivileged(shim, command, &what.directory, environment, timeout).await
+                    }
+                    user => probe::check_exec(command, &what.directory, environment, user, timeout).await,
+                };
+                match result {
                     (false, said) if let Some(user) = what.inherited_user() => {
                         (false, format!("as {user} (for root, add `user: root` to the check): {said}"))
                     }

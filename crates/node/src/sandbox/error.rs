@@ -9,9 +9,7 @@ use std::path::{Path, PathBuf};
 /// The program was not started.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SandboxError {
-    #[error(
-        "a sandbox needs an agent that runs as root; start it so, or set `sandbox: false` in the app's regrow.yaml"
-    )]
+    #[error("a sandbox needs an agent that runs as root; start this node's agent as root")]
     NotRoot,
     #[error("cannot close the ports of its sandbox: {0}")]
     Firewall(String),

@@ -6,6 +6,7 @@
 //! Design: `docs/design/0076-sandbox.md`.
 
 mod built_layers;
+mod closed_folder;
 mod data_tree;
 mod error;
 mod etc;
@@ -19,6 +20,7 @@ mod trusted_path;
 mod written;
 
 pub use built_layers::BuiltLayers;
+pub(crate) use closed_folder::{is_closed, open_paths_to};
 pub use data_tree::DataTree;
 pub use firewall::{FirewallLease, Leases, SandboxFirewall};
 pub use layer::Layer;
@@ -57,7 +59,7 @@ pub(crate) fn user_environment(sandbox: &Sandbox) -> [(&'static str, &str); 3] {
 }
 
 /// Programs open them again by name, as `/dev/stderr`. `/dev/null` is the whole node's, and keeps its owner.
-fn give_streams_to(user: u32) -> io::Result<()> {
+pub(crate) fn give_streams_to(user: u32) -> io::Result<()> {
     for stream in [rustix::stdio::stdin(), rustix::stdio::stdout(), rustix::stdio::stderr()] {
         let is_pipe = FileType::from_raw_mode(rustix::fs::fstat(stream)?.st_mode) == FileType::Fifo;
         if is_pipe || stream.is_terminal() {

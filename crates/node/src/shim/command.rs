@@ -29,7 +29,7 @@ pub struct ShimCommand {
     pub arguments: Vec<String>,
 }
 
-/// A command that enters a sandbox, and then becomes a check or a step of a job.
+/// A command that enters a sandbox or changes its user, and then becomes a check, a script or a step of a job.
 pub struct SandboxLauncher {
     /// Program and arguments.
     pub command: Vec<String>,
@@ -46,24 +46,45 @@ impl SandboxLauncher {
         directory: &str,
         environment: BTreeMap<String, String>,
     ) -> SandboxLauncher {
-        let process = Process {
-            command: command.to_vec(),
-            directory: directory.to_owned(),
-            environment,
-            sandbox: Some(Box::new(sandbox)),
-            secrets: BTreeMap::new(),
-            user: None,
-            binds_low_ports: false,
-            connectivity: Default::default(),
-            limits: Default::default(),
-            logs: (&Logs::default()).into(),
-            data: Vec::new(),
-        };
+        SandboxLauncher::of(
+            shim,
+            &Process { sandbox: Some(Box::new(sandbox)), ..plain(command, directory, environment) },
+        )
+    }
+
+    /// The same without a sandbox, as a user of the node. The unprivileged user reaches `directory` below a closed folder too.
+    pub fn as_user(
+        shim: &ShimCommand,
+        user: &str,
+        command: &[String],
+        directory: &str,
+        environment: BTreeMap<String, String>,
+    ) -> SandboxLauncher {
+        SandboxLauncher::of(shim, &Process { user: Some(user.to_owned()), ..plain(command, directory, environment) })
+    }
+
+    fn of(shim: &ShimCommand, process: &Process) -> SandboxLauncher {
         let mut command = vec![shim.program.display().to_string()];
         command.extend_from_slice(&shim.arguments);
         command.push(LAUNCH.to_owned());
         let of_node = crate::exec::base_environment().into_iter().map(|(name, value)| (name.to_owned(), value));
-        SandboxLauncher { command, environment: of_node.chain(variables(&process)).collect() }
+        SandboxLauncher { command, environment: of_node.chain(variables(process)).collect() }
+    }
+}
+
+fn plain(command: &[String], directory: &str, environment: BTreeMap<String, String>) -> Process {
+    Process {
+        command: command.to_vec(),
+        directory: directory.to_owned(),
+        environment,
+        sandbox: None,
+        secrets: BTreeMap::new(),
+        user: None,
+        binds_low_ports: false,
+        connectivity: Default::default(),
+        limits: Default::default(),
+        logs: (&Logs::default()).into(),
+        data: Vec::new(),
     }
 }
 

@@ -6,7 +6,7 @@ use crate::sandbox;
 use nix::sys::signal::{SigHandler, SigSet};
 use nix::unistd::{Gid, Uid, User};
 use regrow_model::observed::{WorldError, WorldErrorKind};
-use regrow_model::process::Process;
+use regrow_model::process::{Process, UNPRIVILEGED_USER};
 use regrow_model::sandbox::COMMON_GROUP_ID;
 use regrow_model::spec::Limits;
 use regrow_sys::error::reason;
@@ -50,14 +50,19 @@ pub(super) fn become_program(process: &Process, shim: Option<u32>, input: Stdio)
     }
     command.envs(&process.environment);
     if let Err(source) = std::env::set_current_dir(&process.directory) {
-        return io_error(format!("cannot enter its working directory {}", process.directory), &source);
+        let why = format!("cannot enter its working directory {}: {}", process.directory, reason(&source));
+        return explained(process, why, &source);
     }
     default_signals();
     // Behind the change of user, which clears it.
     if let Some(Err(refused)) = shim.map(end_with) {
         return refused;
     }
-    let source = command.exec();
+    let mut source = command.exec();
+    // The search in `PATH` reports a closed folder, such as `/root/bin`, in place of a missing program.
+    if source.kind() == io::ErrorKind::PermissionDenied && !program.contains('/') && !is_in_path(process, program) {
+        source = io::ErrorKind::NotFound.into();
+    }
     let why = match source.kind() {
         io::ErrorKind::NotFound if program.contains('/') && Path::new(program).exists() => {
             format!("cannot run {program}: the interpreter that its first line names does not exist")
@@ -78,13 +83,38 @@ pub(super) fn become_program(process: &Process, shim: Option<u32>, input: Stdio)
         }
         _ => format!("cannot run {program}: {}", reason(&source)),
     };
-    error(kind_of(&source), why)
+    explained(process, why, &source)
+}
+
+fn is_unprivileged(process: &Process) -> bool {
+    process.user.as_deref() == Some(UNPRIVILEGED_USER)
+}
+
+/// Whether this user finds a file of that name in the process's `PATH`.
+fn is_in_path(process: &Process, program: &str) -> bool {
+    let path = process.environment.get("PATH").map(Into::into).or_else(|| std::env::var_os("PATH"));
+    std::env::split_paths(&path.unwrap_or_default()).any(|folder| folder.join(program).exists())
+}
+
+/// Nobody has chosen the unprivileged user, so a refusal names it.
+fn explained(process: &Process, why: String, source: &io::Error) -> WorldError {
+    if is_unprivileged(process) && source.kind() == io::ErrorKind::PermissionDenied {
+        let hint = "it runs as an unprivileged user; let all users reach its files, or set `user`";
+        return error(kind_of(source), format!("{why}; {hint}"));
+    }
+    error(kind_of(source), why)
 }
 
 /// Takes on the limits, the sandbox and the user of a process, and gives its command the user's variables.
 fn restrict(process: &Process, command: &mut Command) -> Result<(), WorldError> {
     let Some(sandbox) = &process.sandbox else {
         set_limits(&process.limits)?;
+        if is_unprivileged(process) {
+            let data = process.data.iter().map(Path::new);
+            let data_folders = data.filter_map(|path| if path.is_dir() { Some(path) } else { path.parent() });
+            // If this fails, entering the directory fails too, and names the cause.
+            let _ = sandbox::open_paths_to(std::iter::once(Path::new(&process.directory)).chain(data_folders));
+        }
         if let Some(name) = &process.user {
             let user = become_user(name, process.binds_low_ports)?;
             command.envs(crate::exec::user_environment(&user));
@@ -144,6 +174,7 @@ fn become_user(name: &str, binds_low_ports: bool) -> Result<User, WorldError> {
     let change = || -> io::Result<()> {
         let c_name = CString::new(user.name.as_bytes()).map_err(|_| nix::errno::Errno::EINVAL)?;
         nix::unistd::initgroups(&c_name, user.gid)?;
+        sandbox::give_streams_to(user.uid.as_raw())?;
         set_ids(user.uid, user.gid, binds_low_ports)
     };
     if nix::unistd::geteuid() != user.uid || nix::unistd::getegid() != user.gid {

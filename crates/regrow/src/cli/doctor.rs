@@ -1,7 +1,7 @@
 use clap::Args;
 use regrow_client::connection::Client;
 use regrow_client::each_node::Nodes;
-use regrow_client::exit::{Code, Failure, plain, print, print_json};
+use regrow_client::exit::{Failure, plain, print, print_json};
 use regrow_client::target::Target;
 use regrow_control::doctor::{Finding, Severity};
 use regrow_model::Name;
@@ -62,16 +62,7 @@ impl Doctor {
 }
 
 async fn findings(client: &Client, node: &Name) -> Result<Vec<Finding>, Failure> {
-    match client.get(&format!("/api/doctor/nodes/{node}/findings")).await {
-        // An older agent lacks the route, and refuses unknown routes to all but administrators.
-        Err(failure) if matches!(failure.code, Code::NotFound | Code::Refused) => {
-            let mut findings: Vec<Finding> = client.get(&format!("/api/docker/nodes/{node}/findings")).await?;
-            let note = Finding::note("only Docker was checked: this node's agent, or the one that was asked, is older");
-            findings.push(note.with_fix("upgrade Regrow there, then: systemctl restart regrow"));
-            Ok(findings)
-        }
-        answer => answer,
-    }
+    client.get(&format!("/api/doctor/nodes/{node}/findings")).await
 }
 
 fn text(report: &Report) -> String {

@@ -48,7 +48,7 @@ impl Command {
                 let found =
                     if logs.needs_app() { app.find_if_here(target).await? } else { app.find_if_any(target).await? };
                 if let Some(found) = found {
-                    logs.limit_to(&found, app.is_binding(&found))?;
+                    logs.limit_to(&found)?;
                 }
                 logs.run(target).await
             }
@@ -56,7 +56,7 @@ impl Command {
                 let found =
                     if shell.needs_app() { app.find_if_here(target).await? } else { app.find_if_any(target).await? };
                 if let Some(found) = found {
-                    shell.limit_to(&found, app.is_binding(&found))?;
+                    shell.limit_to(&found)?;
                 }
                 shell.run(target).await
             }

@@ -79,15 +79,4 @@ mod tests {
             assert!(line.chars().count() <= COLUMNS, "{line}");
         }
     }
-
-    #[test]
-    fn the_commands_of_serf_keep_their_old_names() {
-        let (regrow, all) = (command(), all(command()));
-        let names: Vec<&str> =
-            regrow.find_subcommand("serf").expect("a noun").get_subcommands().map(Command::get_name).collect();
-        assert_eq!(names.len(), 11);
-        for name in names {
-            assert!(regrow.find_subcommand(name).is_some() && !all.contains(&format!("\n  {name} ")), "{name}");
-        }
-    }
 }

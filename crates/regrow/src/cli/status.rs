@@ -14,7 +14,7 @@ use std::time::Duration;
 
 /// Show the health of the app, or of the whole cluster
 ///
-/// In the folder of an app of edition 2, it shows only that app, with the CPU and
+/// In the folder of an app, it shows only that app, with the CPU and
 /// memory of its instances.
 ///
 /// If the agent cannot reach the store, the status is as the agent last saw it. The
@@ -72,7 +72,7 @@ impl Status {
         self.choice.app = self.name.take().or(self.choice.app);
         if !self.all {
             let app = self.choice.find_if_any(target).await?;
-            self.choice.app = app.filter(|app| self.choice.is_binding(app)).map(|app| app.status.name);
+            self.choice.app = app.map(|app| app.status.name);
         }
         match (self.wait, &self.choice.app) {
             (Some(wait), Some(app)) => until_settled(&client, app, None, wait).await?,

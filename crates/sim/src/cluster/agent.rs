@@ -33,8 +33,8 @@ impl Cluster<'_> {
         }
         self.agents += 1;
         let now = self.timeline.now();
-        let (address, features) = ("127.0.0.1".to_owned(), regrow_model::feature::Feature::known());
-        let record = Node { address, version: "1".to_owned(), since: now, features, ..Node::default() };
+        let address = "127.0.0.1".to_owned();
+        let record = Node { address, version: "1".to_owned(), since: now, ..Node::default() };
         let mut reconciler = Reconciler::new(name("n1"), record, BTreeMap::new());
         let (changes, revision) = self.store.load();
         reconciler.input(Input::Changed { changes, revision }, now);

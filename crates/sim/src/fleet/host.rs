@@ -110,13 +110,12 @@ impl Host {
     /// The record that its agent writes.
     pub(super) fn record(&self, number: usize) -> Node {
         let capacity = Some(Resources { memory_mib: self.memory_mib, millicpus: 2_000 });
-        let (address, features) = (format!("10.0.0.{}", number + 1), regrow_model::feature::Feature::known());
+        let address = format!("10.0.0.{}", number + 1);
         Node {
             address,
             version: "1".to_owned(),
             since: self.started,
             capacity,
-            features,
             worker: self.uplink.is_some(),
             ..Node::default()
         }
@@ -368,7 +367,7 @@ impl Fleet<'_> {
         self.hosts[host].watchdog.deadline = now.after(LEASE);
         if lost {
             let node = self.hosts[host].record(host);
-            let changes = vec![Change::Put(Record::Node(self.hosts[host].name.clone(), node))];
+            let changes = vec![Change::Put(Record::Node(self.hosts[host].name.clone(), Box::new(node)))];
             self.write(Transaction { changes, ..Transaction::default() });
         }
         if self.leader.is_none() {

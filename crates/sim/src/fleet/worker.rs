@@ -56,7 +56,7 @@ impl Fleet<'_> {
 
         let clock = self.clock();
         let mut lease = LeaseKeeper::new(clock);
-        lease.welcome(Some(length), false);
+        lease.welcome(length, false);
         lease.renewed();
         let control_life = self.hosts[control].life;
         let session = Session { control, control_life, revision, lease, heard_at: clock, undelivered: VecDeque::new() };

@@ -13,7 +13,6 @@ use regrow_api::wire::{AuditQuery, CreatedToken, Refusal, TokenLine, TokenReques
 use regrow_control::access::Asked;
 use regrow_model::access::{Grant, Role, Scope};
 use regrow_model::app::App;
-use regrow_model::feature::Feature;
 use regrow_model::{Name, View};
 use std::sync::Arc;
 
@@ -54,12 +53,8 @@ async fn create(
 ) -> Answered<CreatedToken> {
     let mut request: TokenRequest = body.read()?;
     if request.grant.apps().next().is_some() || !request.grant.deploys.is_empty() {
-        agent.require(Feature::AppPermissions).await?;
         let grant = request.grant;
         request.grant = agent.report(move |snapshot| for_apps(&snapshot.view, grant)).await??;
-    }
-    if request.grant.kinds.iter().any(|scope| scope.names.is_some()) {
-        agent.require(Feature::TokenNames).await?;
     }
     let caller = context.caller();
     Ok(Json(registry.create(request, caller.name().to_owned(), agent.node_of(caller)).await?))

@@ -22,11 +22,11 @@ use regrow_api::mount::{Api, Permission, Query, name, read, usage};
 use regrow_api::wire::Applied;
 use regrow_api::wire::{BODY_BYTES_MAX, Refusal};
 use regrow_control::access::{Access, Asked, Identity};
-use regrow_control::apply::edition;
 use regrow_control::features::app::{Deploy, Operation, Request};
 use regrow_control::features::{data, network, route};
 use regrow_control::reconcile::Command;
 use regrow_model::app::{App, RemovedApp, owner};
+use regrow_model::format;
 use regrow_model::limits::RELEASES_KEPT;
 use regrow_model::spec::Engine;
 use regrow_model::spec::NodeSelector;
@@ -119,12 +119,7 @@ async fn show(
     });
     let (mut details, has_container_nodes) = read.await?;
     let may_build_images = app_builds::may_build_images(caller.caller(), details.id.as_ref().unwrap_or(&app));
-    details.builder = Some(BuilderFacts {
-        has_docker: docker::is_installed(),
-        has_container_nodes,
-        may_build_images,
-        keeps_output: true,
-    });
+    details.builder = BuilderFacts { has_docker: docker::is_installed(), has_container_nodes, may_build_images };
     permissions::may_view(&caller, details.id.as_ref().unwrap_or(&app), &permissions::APPLY)?;
     Ok(Json(details))
 }
@@ -213,12 +208,7 @@ pub fn running(view: &View, app: &Name, this_node: Name) -> AppDetails {
     let removed = data::removed_app(view, app);
     let app = deploy.map(|deploy| deploy.name).or(removed.map(|removed| &removed.name)).unwrap_or(app);
     let is_own = |kind, name: &Name| owner(view, &Ref::new(kind, name)) == Some(app);
-    let mut found = AppDetails {
-        id: Some(app.clone()),
-        edition: removed.map(|removed| removed.settings.edition),
-        default_edition: edition::of_cluster(view),
-        ..AppDetails::default()
-    };
+    let mut found = AppDetails { id: Some(app.clone()), format: format::CURRENT, ..AppDetails::default() };
     let prefix =
         view.deploys.get(app).and_then(|wanted| Some(format!("{}-", wanted.spec.copy.as_ref()?))).unwrap_or_default();
     let in_spec = |name: &Name| name.as_str().trim_prefix(&prefix).to_owned();
@@ -245,24 +235,29 @@ pub fn running(view: &View, app: &Name, this_node: Name) -> AppDetails {
         }
         found.routes.push(route);
     }
-    found.origin = Some(match deploy {
+    found.origin = match deploy {
         Some(deploy) if deploy.wanted.source.is_git() => Origin::default(),
         Some(deploy) => origin(deploy),
         None => removed.map(origin_of_data).unwrap_or_default(),
-    });
+    };
+    let stored =
+        deploy.map(Deploy::settings).or_else(|| removed.map(|removed| removed.settings.clone())).unwrap_or_default();
+    found.settings.sandbox = stored.sandbox;
+    found.settings.rootless_user = regrow_control::features::app::rootless_user(view).map(str::to_owned);
+    found.settings.builds_locally = stored.builds_locally;
+    found.settings.skips_compose_override = stored.skips_compose_override;
     if let Some(deploy) = deploy {
-        found.edition = Some(deploy.settings().edition);
         found.variables = deploy.current_variables().into_keys().collect();
         found.settings.is_released = deploy.state.current.is_some();
-        found.build = deploy.settings().build;
+        found.build = stored.build;
         let shared = deploy.wanted.shared("");
         let mounted = groups.iter().flat_map(|(_, group)| &group.spec.volumes).map(|volume| &volume.source);
         let data = groups.iter().flat_map(|(_, group)| &group.spec.data).chain(mounted);
         found.settings.data = data.filter_map(|path| path.strip_prefix(&shared)).map(str::to_owned).collect();
         found.settings.has_database_url =
             found.variables.contains(DATABASE_URL) || deploy.wanted.spec.environment.contains_key(DATABASE_URL);
-        let databases = deploy.settings().databases;
-        found.settings.has_database_url |= databases.values().any(|database| database.engine() == Engine::Postgres);
+        found.settings.has_database_url |=
+            stored.databases.values().any(|database| database.engine() == Engine::Postgres);
         found.health = deploy.health(now());
         found.groups_down = deploy.groups_down(now());
         found.postponed = deploy.postponed_updates().collect();

@@ -22,7 +22,7 @@ use regrow_control::features::app::{
 use regrow_control::reconcile::{Answer, Command};
 use regrow_model::app::{CommitId, CommitInfo, Release, SettingsChange};
 use regrow_model::database::DatabaseChange;
-use regrow_model::{CauseId, Name};
+use regrow_model::{CauseId, Name, format};
 use regrow_node::clock::now;
 use std::collections::BTreeSet;
 
@@ -80,7 +80,7 @@ pub(super) async fn release(
     body: JsonBody<NewRelease>,
 ) -> Changed<Queued> {
     let app = name(&app)?;
-    let release = NewRelease { new_secrets: Vec::new(), ..body.read()? };
+    let release = body.read()?;
     if serde_json::json!(release.project).to_string().len() > PROJECT_BYTES_MAX {
         return Err(usage(format!("`project` has more than {PROJECT_BYTES_MAX} bytes")));
     }
@@ -108,24 +108,20 @@ pub(super) async fn release(
 impl<'a> UploadRequest<'a> {
     /// The upload's change of the app's settings, and the values that it needs.
     pub(super) async fn change(&mut self) -> Result<(SettingsChange, NewValues<'a>), Refusal> {
+        if self.release.format != format::CURRENT {
+            let version = env!("CARGO_PKG_VERSION");
+            return Err(usage(format!("this `regrow` is of another release than the cluster: install {version}")));
+        }
         let known = self
             .inspect(Vec::new(), |deploy| Ok((deploy.inputs(None)?, deploy.current_variables(), secrets_of(deploy))));
         let (inputs, variables, in_use) = known.await?;
         let required = self.release.databases.iter();
         let mut change = SettingsChange {
-            edition: self.release.edition,
+            sandbox: self.release.sandbox,
             pulls_images: self.release.pull,
             databases: required.map(|engine| (engine.default_name(), DatabaseChange::Require(*engine))).collect(),
             ..SettingsChange::default()
         };
-        match &self.release.settings.environment {
-            // The `--env-file` of a client from before editions.
-            Some(of_file) if inputs.settings.rules.release_variables && change.edition.is_none() => {
-                change.variables = of_file.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect();
-            }
-            Some(_) => change.resets_variables = inputs.settings.variables.is_some(),
-            None => {}
-        }
         let mut values = NewValues::new(&self.backend.agent, self.app);
         for (variable, text) in &self.release.variables {
             change.variables.insert(variable.clone(), Some(values.variable(variable, text, &variables).await?));
@@ -170,11 +166,9 @@ impl<'a> UploadRequest<'a> {
         for definition in build.resolved.definitions().values() {
             self.deployer.may_use(&definition.secrets())?;
         }
-        let set_by_client = self.release.new_secrets.clone();
-        let assumed = [values.names(), set_by_client.clone()].concat();
+        let assumed = values.names();
         let deployer = self.deployer.clone();
         let plan = move |deploy: Deploy<'_>| -> Result<ReleasePlan, PlanError> {
-            deploy.check_new_secrets(&set_by_client)?;
             let release = build.release(deploy)?;
             deployer.may_release(deploy, &release).map_err(PlanError::Forbidden)?;
             Ok(ReleasePlan::new(deploy, &release, deploy.preview_new(&release, now())?))
@@ -210,7 +204,7 @@ impl<E: Into<ReleaseError>> From<E> for PlanError {
 
 impl ReleasePlan {
     pub(super) fn new(deploy: Deploy<'_>, release: &Release, differences: Vec<Difference>) -> ReleasePlan {
-        let variables = variables::changed(&deploy.current_variables(), &deploy.variables_in(release));
+        let variables = variables::changed(&deploy.current_variables(), &release.variables());
         let unreached = variables.iter().flat_map(|variable| groups_without(release, variable)).collect();
         let planned = differences.iter().map(|difference| &difference.object);
         let commands =

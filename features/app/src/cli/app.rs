@@ -78,12 +78,7 @@ impl AppCommand {
     }
 }
 
-pub(super) async fn remove(
-    client: &Client,
-    app: &DeployDetails,
-    is_confirmed: bool,
-    force: bool,
-) -> Result<(), Failure> {
+async fn remove(client: &Client, app: &DeployDetails, is_confirmed: bool, force: bool) -> Result<(), Failure> {
     let objects = Vec::from_iter(app.objects.iter().map(ToString::to_string)).join(", ");
     if !is_confirmed && !objects.is_empty() {
         if !can_ask() {
@@ -109,16 +104,13 @@ async fn list(client: &Client, json: bool) -> Result<(), Failure> {
         say("There are no apps. Run `regrow deploy` in an app's folder.");
         return Ok(());
     }
-    print(&format::columns(
-        &["APP", "STATE", "RELEASE", "EDITION", "DOMAINS"],
-        &Vec::from_iter(apps.iter().map(as_row)),
-    ))
+    print(&format::columns(&["APP", "STATE", "RELEASE", "DOMAINS"], &Vec::from_iter(apps.iter().map(as_row))))
 }
 
-fn as_json(DeployDetails { status, release, edition, domains, copy, .. }: &DeployDetails) -> Value {
+fn as_json(DeployDetails { status, release, domains, copy, .. }: &DeployDetails) -> Value {
     json!({
         "name": status.shown_name(), "id": status.name, "as": copy, "source": status.source, "state": status.state,
-        "release": release, "edition": edition, "domains": domains
+        "release": release, "domains": domains
     })
 }
 
@@ -127,7 +119,6 @@ fn as_row(app: &DeployDetails) -> Vec<String> {
         app.status.shown_name().to_string(),
         app.status.state.as_str().to_owned(),
         app.release.as_ref().map_or("-".to_owned(), ToString::to_string),
-        app.edition.to_string(),
         Vec::from_iter(app.domains.iter().map(ToString::to_string)).join(" "),
     ]
 }

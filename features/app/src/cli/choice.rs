@@ -53,11 +53,6 @@ impl AppChoice {
         }
         self.find(&target.client()?).await.map(Some)
     }
-
-    /// Whether a command that is older than apps is limited to this app. Scripts in a folder of edition 1 mean the cluster.
-    pub fn is_binding(&self, app: &DeployDetails) -> bool {
-        self.app.is_some() || app.edition.rules().local_names
-    }
 }
 
 /// The path of one of an app's routes.

@@ -1,4 +1,4 @@
-//! Compresses transfers and archives with Zstandard. Release 0.2.0 sends plain archives, so readers accept both.
+//! Compresses transfers and archives with Zstandard. Readers also accept a plain archive, as the API allows.
 
 use std::io::{self, Read, Write};
 

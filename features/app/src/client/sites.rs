@@ -67,7 +67,7 @@ fn visits(view: &View, app: &Name, this_node: &Name) -> Option<Vec<Visit>> {
         } else {
             format!("http://{}", authority(&address, settings.http))
         };
-        let is_only_evidence = release.settings.rules.start_checks && sites::checks_only_port(release, service);
+        let is_only_evidence = sites::checks_only_port(release, service);
         Some(Visit { route: name.clone(), request, proxy, is_only_evidence })
     });
     Some(visits.collect())

@@ -4,9 +4,7 @@ use super::rollout_tests::Shop;
 use regrow_control::features::database::{DatabaseStatus, Registration, Request};
 use regrow_control::world::{id, name};
 use regrow_model::database::{DatabaseReport, key_secret, login_secret};
-use regrow_model::feature::Feature;
 use regrow_model::key::Record;
-use regrow_model::observed::Node;
 use regrow_model::secret::{Keyring, SealedValue};
 use regrow_model::spec::Engine;
 use serde_json::{Value, json};
@@ -15,20 +13,13 @@ impl Shop {
     /// An app whose database `db` has data of version 16.
     fn with_data(nodes: usize) -> Shop {
         let mut shop = Shop::new("");
-        shop.add_nodes(nodes);
+        shop.world.nodes(nodes);
         let keyring = Keyring { master: "master".to_owned(), data_keys: vec!["key".to_owned()], rereads: 0 };
         shop.world.put(Record::Keyring(keyring));
         shop.register(1);
         shop.record(Request::Observe { version: Some(16), report: DatabaseReport::default() });
         shop.world.primaries.insert(id("shop-db-0"));
         shop
-    }
-
-    fn add_nodes(&mut self, count: usize) {
-        self.world.nodes(count);
-        for (name, node) in self.world.view.nodes.clone() {
-            self.world.put(Record::Node(name, Node { features: Feature::known(), ..Node::clone(&node) }));
-        }
     }
 
     fn register(&mut self, login: u32) {
@@ -54,7 +45,7 @@ impl Shop {
     }
 
     fn push_web(&mut self, keys: &str, databases: &str) {
-        self.push_spec(&format!("edition: 2, groups: {{web: {{{keys}}}}}, databases: {{{databases}}}"));
+        self.push_spec(&format!("groups: {{web: {{{keys}}}}}, databases: {{{databases}}}"));
         self.pass(120);
     }
 
@@ -116,7 +107,7 @@ fn the_summary_says_when_replicas_are_not_connected() {
 fn a_database_grows_with_its_cluster_at_the_next_release() {
     let mut shop = Shop::with_data(1);
     shop.push_web("command: [v1]", "db: postgres");
-    shop.add_nodes(3);
+    shop.world.nodes(3);
     assert_eq!(shop.database().size, 1);
     shop.push_web("command: [v2]", "db: postgres");
     assert_eq!(shop.database().size, 3);

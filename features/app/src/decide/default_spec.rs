@@ -1,5 +1,6 @@
 //! The spec of an app that has only a Procfile or a Dockerfile.
 
+use regrow_model::app::SandboxChoice;
 use regrow_model::spec::Update;
 use regrow_model::{Domain, Name};
 use schemars::JsonSchema;
@@ -47,6 +48,18 @@ pub struct Settings {
     /// It has the variable `DATABASE_URL`.
     #[serde(default)]
     pub has_database_url: bool,
+    /// Whether it runs in a sandbox, unless its spec says so.
+    #[serde(default)]
+    pub sandbox: SandboxChoice,
+    /// The user of the agents, if none of them is root. The app then gets no sandbox.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rootless_user: Option<String>,
+    /// It is built on the machine that deploys it, unless a flag or its spec names the place.
+    #[serde(default)]
+    pub builds_locally: bool,
+    /// Compose's override file is read only if `--file` names it.
+    #[serde(default)]
+    pub skips_compose_override: bool,
 }
 
 /// Why a Procfile gives no spec.
@@ -101,7 +114,7 @@ impl DefaultSpec<'_> {
         Ok(format!("app: {}\n{}groups:\n{groups}", self.app, release.unwrap_or_default()))
     }
 
-    /// `exposed`: the TCP ports of its image. `start_period`: that of its `HEALTHCHECK`, if that counts.
+    /// `exposed`: the TCP ports of its image. `start_period`: that of its `HEALTHCHECK`.
     pub fn of_dockerfile(&self, exposed: &[u16], start_period: Option<Duration>, has_own_init: bool) -> String {
         let port = exposed.iter().copied().filter(|port| ![22, 443].contains(port)).min().unwrap_or(PORT);
         let keys = ["provider: docker", "image: .", &format!("init: {}", !has_own_init), &format!("port: {port}")]

@@ -26,7 +26,7 @@ pub enum SourceError {
     OfObject { object: Ref, error: Box<SourceError> },
 
     #[error(
-        "group/{0} has no sandbox, and only a sandbox gets the runtime of a build on the nodes; add `sandbox: true` or `--edition 2`, or build with `--build local`"
+        "group/{0} has no sandbox, and only a sandbox gets the runtime of a build on the nodes; add `sandbox: true` or `--sandbox`, or build with `--build local`"
     )]
     BuiltWithoutSandbox(Name),
     #[error("the commit has no file {0}")]
@@ -80,7 +80,7 @@ pub enum SourceError {
     #[error(transparent)]
     Name(#[from] regrow_spec::names::NamingError),
     #[error(transparent)]
-    Edition(#[from] regrow_control::features::app::DeployError),
+    App(#[from] regrow_control::features::app::DeployError),
 }
 
 /// Why a path cannot be written to or mounted. The message follows the path.
@@ -115,6 +115,8 @@ pub enum Overlap {
 #[derive(Debug, thiserror::Error)]
 #[expect(missing_docs, reason = "the messages say what the variants and their fields are")]
 pub enum SandboxConflict {
+    #[error("a database needs an agent that runs as root, for its sandbox")]
+    RootlessDatabase,
     #[error("nothing runs as root in a sandbox; remove `user`, or give the group `sandbox: false`")]
     Root,
     #[error("a sandbox does not have the folder {0}; use a relative `directory`, or give the group `sandbox: false`")]

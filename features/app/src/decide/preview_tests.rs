@@ -53,7 +53,7 @@ fn previews_follow_the_branches() {
 #[test]
 fn a_preview_gets_nothing_of_the_app() {
     let mut shop = Shop::new(SETTINGS);
-    shop.push_files(files("groups: {staging-db: {command: [db]}}", &[]), true).pass(10);
+    shop.apply(SETTINGS, "groups: {staging-db: {command: [db]}}").expect("applied");
     shop.list(&["staging"]);
     let view = &shop.world.view;
     let preview = Deploy::of(view, &name("staging-shop")).expect("a preview");
@@ -62,8 +62,9 @@ fn a_preview_gets_nothing_of_the_app() {
     let commit =
         files("groups: {web: {command: [a], domain: shop.test, environment: {A: {secret: db}}}}", &[("key.age", "")]);
     let build = Build::read(preview.inputs(None).expect("inputs"), &commit).expect("read");
-    assert_eq!(build.resolved.spec.groups[&name("staging-web")].secrets(), [name("preview-db")]);
+    assert_eq!(build.resolved.spec.groups[&name("staging-shop-web")].secrets(), [name("preview-db")]);
     assert!(build.tree.entries.is_empty());
-    let objects = ["deploy/staging-shop", "group/staging-web", "deploy/shop", "group/staging-db", "node/staging-1"];
+    let objects =
+        ["deploy/staging-shop", "group/staging-shop-web", "deploy/shop", "group/staging-db", "node/staging-1"];
     assert_eq!(objects.map(|it| is_of_preview(view, &it.parse().expect(it))), [true, true, false, false, false]);
 }

@@ -17,9 +17,6 @@ impl Build {
         let current = &*database::detach(deploy.current());
         let databases = variables::databases(current);
         let mut release = Release { settings: self.settings.clone(), ..Release::default() };
-        if self.settings.variables.is_none() && !deploy.wanted.source.is_git() {
-            release.file_variables = Some(deploy.wanted.spec.environment.clone());
-        }
         for (object, mut definition) in self.resolved.definitions() {
             // The commands are gone by the time that the other groups are applied.
             if let Definition::Group { spec, .. } = &mut definition
@@ -59,7 +56,7 @@ impl Build {
         definition: &Definition,
     ) -> Option<(ReleaseObject, Variables)> {
         self.settings.variables.as_ref()?;
-        let running = current.other_variables.get(object).cloned().unwrap_or_else(|| deploy.variables_in(current));
+        let running = current.other_variables.get(object).cloned().unwrap_or_else(|| current.variables());
         let (new, given) = self.with_variables(deploy, current, object, definition.clone(), &running);
         let old = current.get(object)?;
         let is_same = new.files == old.files && version(deploy, &new.definition) == version(deploy, &old.definition);

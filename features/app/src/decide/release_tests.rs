@@ -56,11 +56,11 @@ fn a_group_that_fails_late_takes_the_others_back() {
     shop.push("v2", "v2").pass(15);
     assert!(shop.last().starts_with("deployed"), "{}", shop.last());
     for _ in 0..3 {
-        shop.world.kill(&id("api-0"));
+        shop.world.kill(&id("shop-api-0"));
         shop.pass(15);
     }
     assert_eq!(shop.serving(), "v1 v1 v1 v1");
-    assert!(shop.last().starts_with("rolled back: group/api"), "{}", shop.last());
+    assert!(shop.last().starts_with("rolled back: group/shop-api"), "{}", shop.last());
 }
 
 #[test]
@@ -69,7 +69,7 @@ fn a_worker_that_fails_after_each_slow_start_is_reported_until_it_is_stable() {
         let mut shop = Shop::new("");
         shop.push_files(files("groups: {worker: {command: [work]}}", &[]), true).pass(25);
         for _ in 0..5 {
-            shop.world.finish(&id("worker-0"), code);
+            shop.world.finish(&id("shop-worker-0"), code);
             shop.pass(1);
             assert_eq!(shop.serving(), "work", "it restarts without a backoff");
             shop.pass(24);
@@ -145,7 +145,11 @@ fn the_other_groups_wait_for_a_canary_and_the_way_back_has_none() {
     shop.ask(Request::Canaries(canary::Request::Abort));
     shop.pass(20);
     assert_eq!(shop.world.serving(), before[..4]);
-    assert!(shop.last().starts_with("rolled back: group/web: the canary failed: it was aborted"), "{}", shop.last());
+    assert!(
+        shop.last().starts_with("rolled back: group/shop-web: the canary failed: it was aborted"),
+        "{}",
+        shop.last()
+    );
 
     shop.ask(Request::Retry);
     shop.pass(110);
@@ -153,7 +157,7 @@ fn the_other_groups_wait_for_a_canary_and_the_way_back_has_none() {
     shop.pass(30);
     assert_eq!(shop.serving(), "v2 v2 v2 v2");
     let reason = &shop.deploy().state.commits.last().expect("a commit").reason;
-    assert!(reason.contains("\ngroup/web: the canary passed: too few requests"), "{reason}");
+    assert!(reason.contains("\ngroup/shop-web: the canary passed: too few requests"), "{reason}");
 
     shop.ask(Request::Back(None));
     shop.pass(20);

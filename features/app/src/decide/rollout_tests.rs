@@ -44,9 +44,6 @@ pub(super) fn spec(web: &str, api: &str) -> String {
 impl Shop {
     pub(super) fn new(settings: &str) -> Shop {
         let mut shop = Shop { world: World::new(), commits: BTreeMap::new(), slow: BTreeSet::new() };
-        let mut node = regrow_model::observed::Node::clone(&shop.world.view.nodes[&name("n1")]);
-        node.features = regrow_model::feature::Feature::known();
-        shop.world.put(regrow_model::key::Record::Node(name("n1"), node));
         shop.world.broken.insert("broken".to_owned());
         shop.apply(settings, "").expect("applied");
         shop
@@ -98,7 +95,8 @@ impl Shop {
 
     fn scale(&mut self, group: &str, size: u32) {
         let cause = self.world.cause();
-        self.world.commit(apply::scale(&self.world.view, &name(group), size, &cause).expect("scaled"));
+        self.world
+            .commit(apply::scale(&self.world.view, &name(&format!("shop-{group}")), size, &cause).expect("scaled"));
     }
 
     /// Simulates the agents' tasks.
@@ -152,7 +150,7 @@ fn a_commit_whose_check_finds_no_primary_is_rolled_back() {
     let with_check =
         |path| files(&format!("groups: {{db: {{command: [db], size: 2, check: /up, primary: {path}}}}}"), &[]);
     let mut shop = Shop::new("");
-    shop.world.primaries.insert("db-0".parse().expect("an instance"));
+    shop.world.primaries.insert("shop-db-0".parse().expect("an instance"));
     shop.push_files(with_check("/primary"), true).pass(60);
     shop.push_files(with_check("/typo"), true).pass(3);
     let primaries = std::mem::take(&mut shop.world.primaries);
@@ -231,7 +229,7 @@ fn a_rollback_undoes_the_healthy_part_too_and_keeps_a_size_set_by_hand() {
     shop.push("w1", "a1").pass(10);
     shop.scale("api", 3);
     shop.push("broken", "a2").pass(20);
-    assert!(shop.last().starts_with("rolled back: group/web: web-"), "{}", shop.last());
+    assert!(shop.last().starts_with("rolled back: group/shop-web: shop-web-"), "{}", shop.last());
     assert_eq!(shop.serving(), "a1 a1 a1 w1 w1");
     shop.push("broken", "a2").pass(2);
     assert!(shop.last().starts_with("refused: it has the same effect as 00000001"), "{}", shop.last());
@@ -269,9 +267,9 @@ fn a_commit_that_fits_on_no_node_says_so_and_gives_way_to_its_fix() {
 #[test]
 fn objects_have_one_owner() {
     let mut shop = Shop::new("");
-    shop.apply("", &spec("hand", "hand")).expect("applied");
+    shop.apply("", "services: {shop-api: {}}").expect("applied");
     shop.push("w1", "a1").pass(5);
-    assert!(shop.last().starts_with("refused: service/api was applied by hand"), "{}", shop.last());
+    assert!(shop.last().starts_with("refused: service/shop-api was applied by hand"), "{}", shop.last());
     shop.apply("adopt: true", &spec("hand", "hand")).expect("applied");
     shop.push("broken", "a1").pass(20);
     assert_eq!(shop.serving(), "hand hand hand hand");
@@ -314,8 +312,7 @@ fn an_old_error_of_a_node_does_not_refuse_the_next_try() {
 
 #[test]
 fn a_rollback_waits_for_a_node_that_still_lists_the_earlier_tree() {
-    let version =
-        |program| files(&format!("app: shop, sandbox: true, {}", spec(program, program)), &[("code", program)]);
+    let version = |program| files(&format!("app: shop, {}", spec(program, program)), &[("code", program)]);
     let mut shop = Shop::new("");
     shop.push_files(version("v1"), true).pass(60);
     let earlier = shop.deploy().needed_trees();
@@ -365,7 +362,7 @@ fn unrelated_commits_do_not_push_the_way_back_out_of_the_history() {
 }
 
 #[test]
-fn the_state_stays_small_while_all_nodes_know_the_archive() {
+fn the_state_stays_small() {
     let mut shop = Shop::new("healthy_for: 0s");
     let ids = |shop: &Shop| Vec::from_iter(shop.deploy().history().map(|commit| commit.info.id.clone()));
     (0..12).for_each(|number| shop.push(&format!("w{number}"), "a1").pass(1));
@@ -379,12 +376,6 @@ fn the_state_stays_small_while_all_nodes_know_the_archive() {
     shop.pass(1);
     assert_eq!(shop.deploy().state.commits.len(), 3);
     assert_eq!(ids(&shop), Vec::from_iter(shop.commits.keys().cloned()));
-
-    // The new node is of an earlier release.
-    shop.world.nodes(2);
-    shop.ask(Request::Sync);
-    assert_eq!(shop.deploy().state.commits.len(), 12);
-    assert_eq!(shop.world.view.archived_commits.values().flatten().count(), 0);
 }
 
 /// Random pushes, forced pushes, kills and lost transactions: no broken commit becomes current, each commit gets a
@@ -408,7 +399,7 @@ fn any_history_ends_at_a_healthy_commit() {
                     programs.push((web, api));
                     shop.push_files(files(&spec(web, api), &[]), draw(4) > 0);
                 }
-                2 => shop.world.kill(&regrow_control::world::id("web-0")),
+                2 => shop.world.kill(&regrow_control::world::id("shop-web-0")),
                 _ => shop.work(),
             }
             shop.world.round(|_| [Fate::Left, Fate::Lost, Fate::Done, Fate::Done][draw(4) as usize]);

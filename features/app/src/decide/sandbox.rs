@@ -4,12 +4,17 @@ use super::error::{SandboxConflict, SourceError};
 use regrow_control::features::app::{ReleaseInputs, variables};
 use regrow_model::app::Tree;
 use regrow_model::data::names_file;
+use regrow_model::process::UNPRIVILEGED_USER;
 use regrow_model::sandbox::{AppSandbox, user_id};
 use regrow_model::spec::{Group, Job, JobKind, Provider, Service, Spec, Step, StepKind};
 use regrow_model::{Kind, Ref};
 
 pub(super) fn resolve(inputs: &ReleaseInputs, spec: &mut Spec, tree: &mut Tree) -> Result<(), SourceError> {
-    let is_default = spec.sandbox.unwrap_or(inputs.settings.rules.sandbox);
+    let is_unavailable = spec.sandbox.is_none() && inputs.settings.sandbox.is_on() && inputs.is_rootless;
+    let is_default = spec.sandbox.unwrap_or(inputs.settings.sandbox.is_on()) && !is_unavailable;
+    if inputs.is_rootless && !(spec.databases.is_empty() && inputs.settings.databases.is_empty()) {
+        return Err(SourceError::Sandbox(SandboxConflict::RootlessDatabase));
+    }
     let refuse = |kind, name, conflict| SourceError::Sandbox(conflict).of(&Ref::new(kind, name));
     if is_default && let Some(name) = spec.templates.keys().next() {
         return Err(refuse(Kind::Template, name, SandboxConflict::Template));
@@ -29,6 +34,9 @@ pub(super) fn resolve(inputs: &ReleaseInputs, spec: &mut Spec, tree: &mut Tree) 
             check_group(group, service).map_err(|conflict| refuse(Kind::Group, name, conflict))?;
             group.app_sandbox = Some(Box::new(AppSandbox { is_database: databases.contains(name), ..of_app.clone() }));
             tree.owner = owner;
+        } else if is_unavailable && group.provider == Provider::Process {
+            // It must not become root if an agent does.
+            group.user.get_or_insert_with(|| UNPRIVILEGED_USER.to_owned());
         }
     }
     for (name, job) in &mut spec.jobs {
@@ -41,7 +49,7 @@ pub(super) fn resolve(inputs: &ReleaseInputs, spec: &mut Spec, tree: &mut Tree) 
             tree.owner = owner;
         }
     }
-    if tree.owner.is_none() && !spec.firewall.is_default() {
+    if tree.owner.is_none() && !is_unavailable && !spec.firewall.is_default() {
         return Err(SourceError::Sandbox(SandboxConflict::FirewallAlone));
     }
     Ok(())
@@ -95,18 +103,28 @@ mod tests {
     #[test]
     fn a_group_overrides_the_app_and_the_release_command_follows_its_group() {
         for (app, web, expected) in [
-            ("", "", ""),
-            ("sandbox: true,", "", "shop-release web worker"),
-            ("sandbox: true,", "sandbox: false,", "worker"),
-            ("", "sandbox: true,", "shop-release web"),
-            ("edition: 2,", "", "shop-release shop-web shop-worker"),
-            ("edition: 2, sandbox: false,", "", ""),
+            ("", "", "shop-release shop-web shop-worker"),
+            ("", "sandbox: false,", "shop-worker"),
+            ("sandbox: false,", "", ""),
+            ("sandbox: false,", "sandbox: true,", "shop-release shop-web"),
         ] {
             let groups = format!("web: {{{web} command: [a]}}, worker: {{command: [a]}}");
             let spec = format!("app: shop, {app} release: [migrate], groups: {{{groups}}}");
             let build = Shop::new("").build(&files(&spec, &[])).expect(&spec);
             let sandboxed = build.resolved.spec.groups.iter().filter(|(_, group)| group.app_sandbox.is_some());
             assert_eq!(Vec::from_iter(sandboxed.map(|(name, _)| name.as_str())).join(" "), expected, "{spec}");
+        }
+    }
+
+    #[test]
+    fn without_a_root_agent_only_a_written_key_asks_for_a_sandbox() {
+        for (key, expected) in [("", (false, Some("unprivileged"))), ("sandbox: true,", (true, None))] {
+            let mut inputs = Shop::new("").deploy().inputs(None).expect("inputs");
+            inputs.is_rootless = true;
+            let spec = format!("app: shop, {key} groups: {{web: {{command: [a]}}}}");
+            let build = Build::read(inputs, &files(&spec, &[])).expect(&spec);
+            let group = build.resolved.spec.groups.values().next().expect("a group");
+            assert_eq!((group.app_sandbox.is_some(), group.user.as_deref()), expected, "{spec}");
         }
     }
 
@@ -133,17 +151,17 @@ mod tests {
     #[test]
     fn nothing_leaves_the_sandbox_silently() {
         for (keys, expected) in [
-            ("groups: {a: {command: [a], user: root}}", "group/a: nothing runs as root"),
+            ("groups: {a: {command: [a], user: root}}", "group/shop-a: nothing runs as root"),
             ("groups: {a: {command: [a], directory: /srv}}", "does not have the folder /srv"),
             ("groups: {a: {command: [a], data: [/srv/a.sqlite3]}}", "the single file /srv/a.sqlite3"),
             ("groups: {a: {command: [a], check: {script: [a], user: root}}}", "remove the check's `user`"),
             ("groups: {a: {command: [a], app_sandbox: {name: other, folder: /}}}", "app_sandbox"),
-            ("jobs: {a: {steps: [{name: a, regrow: {command: [status]}}]}}", "job/a: `regrow` does not run"),
+            ("jobs: {a: {steps: [{name: a, regrow: {command: [status]}}]}}", "job/shop-a: `regrow` does not run"),
             ("firewall: {metadata: true}, groups: {a: {command: [a], sandbox: false}}", "`firewall` has no effect"),
             ("groups: {a: {provider: docker, image: a, networks: [host]}}", "the network `host`"),
-            ("templates: {a: {source: a.j2, destination: a}}", "template/a: the agent writes"),
+            ("templates: {a: {source: a.j2, destination: a}}", "template/shop-a: the agent writes"),
         ] {
-            let files = files(&format!("app: shop, sandbox: true, {keys}"), &[("a.j2", "")]);
+            let files = files(&format!("app: shop, {keys}"), &[("a.j2", "")]);
             let why = Shop::new("").build(&files).expect_err(expected).to_string();
             assert!(why.contains(expected), "{why}");
         }

@@ -1,11 +1,13 @@
 //! Local names, variables, domains and sizes, from release to release.
 
 use super::rollout_tests::{Shop, files};
-use regrow_control::features::app::{Operation, Progress, Request};
+use regrow_control::features::app::{DeployError, Operation, Progress, Request};
 use regrow_control::world::name;
+use regrow_model::Key;
 use regrow_model::app::{CommitId, CommitInfo, SettingsChange};
 use regrow_model::spec::{EnvironmentValue, Group};
 use serde_json::json;
+use std::assert_matches;
 
 impl Shop {
     pub(super) fn push_spec(&mut self, spec: &str) {
@@ -49,8 +51,7 @@ fn names_outside_the_app_must_be_declared() {
     let build = |rest: &str| {
         let groups = "groups: {web: {provider: docker, image: a, check: /, port: 80, volumes: ['files:/a', 'old:/b'],
             environment: {OWN: '${service.web}', OTHER: '${service.blog-db}'}}}";
-        Shop::new("")
-            .build(&files(&format!("app: shop, edition: 2, {groups}, {rest}"), &[("a.j2", "{{ services.web }}")]))
+        Shop::new("").build(&files(&format!("app: shop, {groups}, {rest}"), &[("a.j2", "{{ services.web }}")]))
     };
     let web = json!(build("external: [blog-db, old]").expect("declared").resolved.spec.groups[&name("shop-web")]);
     assert_eq!(web["environment"], json!({"OWN": "${service.shop-web}", "OTHER": "${service.blog-db}"}));
@@ -66,18 +67,46 @@ fn names_outside_the_app_must_be_declared() {
 }
 
 #[test]
-fn a_new_edition_keeps_the_names_that_the_app_has() {
+fn an_adopted_group_keeps_its_name_and_its_volume() {
     let db = "db: {size: 0, provider: docker, image: db, volumes: ['tables:/a']}";
     let mut shop = Shop::new("");
+    shop.apply("adopt: true", &format!("groups: {{{db}}}")).expect("applied");
     shop.push_spec(&format!("groups: {{{db}}}"));
-    let before = shop.group("db").clone();
-    shop.push_spec(&format!("edition: 2, sandbox: false, groups: {{{db}}}"));
-    assert_eq!(shop.last(), "unchanged");
-    shop.push_spec(&format!("sandbox: false, groups: {{{db}, web: {{command: [v1]}}}}"));
-    assert_eq!(*shop.group("db"), before);
+    shop.apply("", "").expect("applied");
+    shop.push_spec(&format!("groups: {{{db}, web: {{command: [v1]}}}}"));
+    assert_eq!(json!(shop.group("db").volumes), json!(["tables:/a"]));
     assert_eq!(shop.group("shop-web").command, ["v1"]);
-    shop.push_spec(&format!("edition: 1, groups: {{{db}}}"));
-    assert!(shop.last().contains("cannot return to an earlier one"), "{}", shop.last());
+}
+
+#[test]
+fn a_sandbox_stays_off_until_a_person_or_the_spec_turns_it_on() {
+    let mut shop = Shop::new("");
+    shop.amend(json!({"sandbox": false}));
+    for (key, has_sandbox) in [("", false), ("sandbox: true,", true), ("", true)] {
+        shop.push_spec(&format!("{key} groups: {{web: {{command: [v1]}}}}"));
+        assert_eq!(shop.group("shop-web").app_sandbox.is_some(), has_sandbox, "{key}");
+    }
+}
+
+#[test]
+fn machines_and_their_hooks_get_the_name_of_the_app() {
+    let ec2 = "ec2: {region: us-east-1, image: ami-12345678, types: [t3.micro], subnets: [subnet-0a1b2c3d]}";
+    let spec = format!(
+        "groups: {{nodes: {{provider: ec2, {ec2}, hooks: {{on_boot: {{job: setup}}}}}}}}, jobs: {{setup: {{exec: {{command: [a]}}}}}}"
+    );
+    let build = Shop::new("").build(&files(&spec, &[])).expect("a build");
+    assert_eq!(json!(build.resolved.spec.machine_groups[&name("shop-nodes")].hooks)["on_boot"]["job"], "shop-setup");
+}
+
+#[test]
+fn no_release_is_made_before_the_store_is_migrated() {
+    let mut shop = Shop::new("");
+    shop.push("v1", "v1").push("v2", "v2").pass(30);
+    shop.world.view.delete(&Key::Format);
+    assert_matches!(shop.deploy().inputs(None), Err(DeployError::Upgrade(_)));
+    let cause = shop.world.cause();
+    let rollback = Request::Back(None).work_out(&shop.world.view, &name("shop"), &cause, shop.world.now);
+    assert_matches!(rollback, Err(DeployError::Upgrade(_)));
 }
 
 #[test]
@@ -88,7 +117,7 @@ fn variables_reach_a_database_only_when_it_restarts_anyway() {
             cron: {{command: [cron], environment: {{MODE: one}}}}}}"
         )
     };
-    let groups = ["web", "db", "cron"];
+    let groups = ["shop-web", "shop-db", "shop-cron"];
     let mut shop = Shop::new("");
     shop.push_spec(&spec("v1", "v1"));
     shop.amend(json!({"variables": {"MODE": "one"}}));
@@ -114,14 +143,14 @@ fn a_size_by_command_lasts_until_the_spec_has_a_new_one() {
     shop.operate(Operation::Scale([(name("web"), 4)].into()));
     assert_eq!(shop.deploy().progress(), Progress::Current);
     shop.push_spec(&spec("v3", 2));
-    assert_eq!(shop.group("web").size, 4);
+    assert_eq!(shop.group("shop-web").size, 4);
     shop.push_spec(&spec("v3", 3));
-    assert_eq!(shop.group("web").size, 3);
+    assert_eq!(shop.group("shop-web").size, 3);
     shop.operate(Operation::Scale([(name("web"), 5)].into()));
     shop.ask(Request::Back(Some("00000000".to_owned())));
     shop.pass(60);
-    assert_eq!(shop.group("web").command, ["v1"]);
-    assert_eq!(shop.group("web").size, 5);
+    assert_eq!(shop.group("shop-web").command, ["v1"]);
+    assert_eq!(shop.group("shop-web").size, 5);
 }
 
 #[test]
@@ -136,7 +165,7 @@ fn a_size_that_is_set_during_a_rollout_outlasts_it() {
         shop.operate(Operation::Scale([(name("web"), 3)].into()));
         shop.pass(120);
         assert!(shop.last().starts_with(verdict), "{}", shop.last());
-        assert_eq!(shop.group("web").size, 3);
+        assert_eq!(shop.group("shop-web").size, 3);
         assert!(shop.deploy().state.drift.is_empty());
     }
 }
@@ -153,7 +182,7 @@ fn a_new_domain_does_not_open_a_closed_site() {
     assert!(shop.last().contains("add the new domain first"), "{}", shop.last());
     shop.amend(json!({"added_domains": ["new.test"]}));
     shop.amend(json!({"removed_domains": ["old.test"]}));
-    let route = &shop.world.view.routes[&name("web")].spec;
+    let route = &shop.world.view.routes[&name("shop-web")].spec;
     assert_eq!(json!(route.domain), json!(["new.test"]));
     assert!(route.allow.is_some());
 }
@@ -162,16 +191,12 @@ fn a_new_domain_does_not_open_a_closed_site() {
 fn a_route_gets_the_defaults_of_its_app_wherever_its_domain_is_from() {
     let socket_io = [("requirements.txt", "flask-socketio")];
     let defaults = |sticky| json!({"buffer": "requests", "forwarded_headers": "full", "sticky": sticky});
-    for (edition, manifests, expected) in [
-        (1, &socket_io[..], json!({"buffer": null, "forwarded_headers": null, "sticky": null})),
-        (2, &[], defaults(None)),
-        (2, &socket_io, defaults(Some(true))),
-    ] {
+    for (manifests, expected) in [(&[][..], defaults(None)), (&socket_io, defaults(Some(true)))] {
         for domain in ["", ", domain: a.test"] {
             let mut shop = Shop::new("");
             shop.apply("", "proxy: {nodes: [elsewhere]}").expect("applied");
             let group = format!("shop-web: {{command: [v1], check: /{domain}}}");
-            let spec = format!("app: shop, edition: {edition}, sandbox: false, groups: {{{group}}}");
+            let spec = format!("app: shop, groups: {{{group}}}");
             shop.push_files(files(&spec, manifests), true).pass(60);
             shop.amend(json!({"added_domains": ["b.test"]}));
             let route = json!(shop.world.view.routes[&name("shop-web")].spec);

@@ -5,7 +5,7 @@ use super::files::follow;
 use super::{ReadText, SpecCache, copy};
 use regrow_control::apply::{self, ResolveErrors, Resolved, SizeLimit};
 use regrow_control::features::app::ReleaseInputs;
-use regrow_model::app::{Prefix, Source, Tree, TreeEntry};
+use regrow_model::app::{Prefix, SandboxChoice, Source, Tree, TreeEntry};
 use regrow_model::spec::{self, Spec};
 use regrow_model::{Kind, Name, Ref};
 use regrow_spec::names::{Naming, Resolver};
@@ -28,18 +28,18 @@ pub(super) fn take(
         if has_package { SourceError::PackageJson } else { described(errors.into(), specs.len()) }
     })?;
     let mut spec = parsed.spec.clone();
-    inputs.choose_edition(spec.edition)?;
-    inputs.settings.uses_socket_io =
-        inputs.settings.rules.route_defaults && regrow_detect::uses_socket_io(|name| read(name).ok());
+    if spec.sandbox.is_some() {
+        // The spec decides from now on, also by dropping the key.
+        inputs.settings.sandbox = SandboxChoice::default();
+    }
+    inputs.settings.uses_socket_io = regrow_detect::uses_socket_io(|name| read(name).ok());
     // A copy that has dropped the app's routes must not get a plain one instead.
     let has_original_routes = parsed.original.as_ref().is_some_and(|original| !original.routes.is_empty());
     inputs.settings.has_had_route |= has_original_routes && inputs.default_domain.is_some();
     let ReleaseInputs { cluster, wanted, settings, .. } = &*inputs;
     check_sections(cluster.as_ref(), wanted.source, &spec)?;
-    if settings.rules.surge {
-        for (_, group) in spec.groups.iter_mut().filter(|(name, _)| parsed.may_surge.contains(*name)) {
-            group.update.max_surge = 1;
-        }
+    for (_, group) in spec.groups.iter_mut().filter(|(name, _)| parsed.may_surge.contains(*name)) {
+        group.update.max_surge = 1;
     }
     if let Some(original) = &parsed.original {
         copy::make(wanted, inputs.default_domain.as_ref(), original, &mut spec)?;
@@ -48,10 +48,7 @@ pub(super) fn take(
     let resolver = Resolver::new(&spec, naming(inputs))?;
     resolver.rename(&mut spec)?;
     check_variable_names(inputs)?;
-    // The variables of a release include those of an earlier `--env-file`.
-    if wanted.source == Source::Git || settings.variables.is_none() {
-        add_variables(&wanted.spec, &mut spec);
-    }
+    add_variables(&wanted.spec, &mut spec);
     resolver.link(&mut spec)?;
     let mut sources = BTreeMap::new();
     for (name, template) in &spec.templates {
@@ -116,9 +113,8 @@ fn add_variables(deploy: &spec::Deploy, spec: &mut Spec) {
 
 /// The settings of the whole cluster stay out of git, so that no commit can disable logins, alerts or its own rollback.
 fn check_sections(cluster: Option<&Name>, source: Source, spec: &Spec) -> Result<(), SourceError> {
-    const DEPLOYED: [&str; 19] = [
+    const DEPLOYED: [&str; 18] = [
         "app",
-        "edition",
         "external",
         "sandbox",
         "firewall",
@@ -174,23 +170,21 @@ mod tests {
     use crate::decide::rollout_tests::{Shop, files};
 
     #[test]
-    fn a_larger_site_gets_an_additional_instance_only_in_edition_2_and_where_it_fits() {
-        for (edition, keys, max_surge, max_unavailable) in [
-            (2, "domain: a.test, size: 3", 1, 1),
-            (2, "domain: a.test, size: 3, update: {health_within: 1m}", 1, 1),
-            (1, "domain: a.test, size: 3", 0, 1),
-            (1, "domain: a.test, size: 1", 1, 0),
-            (2, "domain: a.test, size: 1", 1, 0),
-            (2, "domain: a.test, size: 2", 0, 1),
-            (2, "check: /up, size: 3", 0, 1),
-            (2, "domain: a.test, size: 3, update: {max_surge: 0}", 0, 1),
-            (2, "domain: a.test, size: 3, update: {max_unavailable: 2}", 0, 2),
-            (2, "domain: a.test, size: 3, data: ['db/${SLOT}']", 0, 1),
-            (2, "domain: a.test, size: 3, port: 8000-8002", 0, 1),
-            (2, "domain: a.test, size: 3, placement: {spread: node}", 0, 1),
-            (2, "domain: a.test, size: 3, needs: {memory_mib: 512}", 0, 1),
+    fn a_larger_site_gets_an_additional_instance_only_where_it_fits() {
+        for (keys, max_surge, max_unavailable) in [
+            ("domain: a.test, size: 3", 1, 1),
+            ("domain: a.test, size: 3, update: {health_within: 1m}", 1, 1),
+            ("domain: a.test, size: 1", 1, 0),
+            ("domain: a.test, size: 2", 0, 1),
+            ("check: /up, size: 3", 0, 1),
+            ("domain: a.test, size: 3, update: {max_surge: 0}", 0, 1),
+            ("domain: a.test, size: 3, update: {max_unavailable: 2}", 0, 2),
+            ("domain: a.test, size: 3, data: ['db/${SLOT}']", 0, 1),
+            ("domain: a.test, size: 3, port: 8000-8002", 0, 1),
+            ("domain: a.test, size: 3, placement: {spread: node}", 0, 1),
+            ("domain: a.test, size: 3, needs: {memory_mib: 512}", 0, 1),
         ] {
-            let spec = format!("app: shop, edition: {edition}, groups: {{web: {{command: [a], {keys}}}}}");
+            let spec = format!("app: shop, groups: {{web: {{command: [a], {keys}}}}}");
             let build = Shop::new("").build(&files(&spec, &[])).expect(&spec);
             let update = &build.resolved.spec.groups.values().next().expect("a group").update;
             assert_eq!((update.max_surge, update.max_unavailable), (max_surge, max_unavailable), "{spec}");

@@ -15,8 +15,8 @@ const SCRATCH_FOLDERS: [&str; 6] = ["/tmp", "/run", "/var/run", "/var/tmp", "/va
 pub(crate) enum LocalState {
     /// The path of a database.
     Sqlite(String),
-    /// The name of a secret that has the URL of one.
-    SqliteUrl(Name),
+    /// The name of a variable or a secret that has the URL of one.
+    SqliteUrl(String),
     /// The path of a folder.
     Uploads(String),
 }
@@ -98,7 +98,7 @@ impl AppState<'_> {
     fn of_local(&self, state: &LocalState, name: &Name, group: &Group) -> [String; 2] {
         let (subject, path) = match state {
             LocalState::Sqlite(path) => (format!("the SQLite file {path}"), path.as_str()),
-            LocalState::SqliteUrl(secret) => (format!("the SQLite file that the secret {secret} names"), "FILE"),
+            LocalState::SqliteUrl(name) => (format!("the SQLite file that {name} names"), "FILE"),
             LocalState::Uploads(path) => (format!("the folder {path}"), path.as_str()),
         };
         let finding = format!(

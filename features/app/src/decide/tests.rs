@@ -15,12 +15,12 @@ fn a_file_touches_the_objects_that_watch_it() {
         services: {db: {checks: [script: [checks/db.sh]]}}";
     let cases = [
         ("README.md", ""),
-        ("app/main.py", "group/all group/app"),
-        ("app-old/main.py", "group/all"),
-        ("conf/app.ini", "group/all group/app"),
-        ("conf/nginx.conf", "group/all group/nginx"),
-        ("lib/util.py", "group/all group/app group/lib"),
-        ("checks/db.sh", "service/db group/all"),
+        ("app/main.py", "group/shop-all group/shop-app"),
+        ("app-old/main.py", "group/shop-all"),
+        ("conf/app.ini", "group/shop-all group/shop-app"),
+        ("conf/nginx.conf", "group/shop-all group/shop-nginx"),
+        ("lib/util.py", "group/shop-all group/shop-app group/shop-lib"),
+        ("checks/db.sh", "service/shop-db group/shop-all"),
     ];
     let first: Vec<_> = cases.iter().map(|(path, _)| (*path, "old")).chain([("app/lib", "->../lib")]).collect();
     let mut shop = Shop::new("");
@@ -42,7 +42,7 @@ fn written_paths_are_shared() {
     let spec = "groups: {db: {directory: db, command: [serve], data: ['var/${SLOT}']}}";
     let build =
         Shop::new("folder: /srv").build(&files(spec, &[("db/my.cnf", ""), ("db/var/.gitkeep", "")])).expect("read");
-    assert_eq!(build.resolved.spec.groups[&name("db")].data, ["/srv/shared/db/var/${SLOT}"]);
+    assert_eq!(build.resolved.spec.groups[&name("shop-db")].data, ["/srv/shared/db/var/${SLOT}"]);
     assert_eq!(build.tree.entries["db/var"], TreeEntry::Link("/srv/shared/db/var".to_owned()));
 }
 
@@ -67,7 +67,11 @@ fn refusals() {
         (&mount("./db-${SLOT}:/db"), &[], "needs a fixed folder"),
         ("groups: {a: {command: [a], watch: [ap]}}", &[("app/a", "")], "`watch` names ap,"),
         ("jobs: {a: {exec: {command: [a]}, secrets: {key: {file: key}}}}", &[("key", "open")], "key is not encrypted"),
-        ("templates: {a: {source: a.j2, destination: a}}", &[("a.j2", "->/etc/shadow")], "a.j2 is outside"),
+        (
+            "app: shop, sandbox: false, templates: {a: {source: a.j2, destination: a}}",
+            &[("a.j2", "->/etc/shadow")],
+            "a.j2 is outside",
+        ),
         ("deploy: {other: {git: /other}}", &[], "`deploy` cannot come from git"),
         ("", &[("key.age", "")], "has no `age_key`"),
         ("", &[("key", ""), ("key.age", "")], "beside key.age"),

@@ -12,7 +12,7 @@ use regrow_control::features::app::{Deploy, DeployError, Reason, ReleaseError, R
 use regrow_control::features::database;
 use regrow_model::app::{CommitInfo, Release, SettingsChange, Tree};
 use regrow_model::limits::SPEC_BYTES_MAX;
-use regrow_model::{Digest, Key, Name};
+use regrow_model::{Digest, Key, Name, format};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -96,6 +96,9 @@ pub async fn run(mut task: Task, reader: Arc<impl CommitReader>) -> Option<()> {
         let snapshot = task.next().await?;
         let view = &snapshot.view;
         let Ok(deploy) = Deploy::of(view, &task.name) else { continue };
+        if !format::is_current(view) {
+            continue;
+        }
         let trees: BTreeSet<_> = deploy.releases().flat_map(|(_, release)| release.trees()).collect();
         if deploy.wanted.source.is_git() && kept.as_ref() != Some(&trees) {
             let revision = view.revision_of(&Key::Deploy(task.name.clone()));

@@ -29,8 +29,6 @@ pub struct BuilderFacts {
     pub has_container_nodes: bool,
     /// The caller may build images on its node.
     pub may_build_images: bool,
-    /// It takes [`NewRelease::build_output`].
-    pub keeps_output: bool,
 }
 
 /// The results of earlier builds that are not reused.

@@ -6,7 +6,7 @@ use crate::decide::default_spec::Settings;
 use regrow_control::apply::Difference;
 use regrow_control::features::app::{Health, UploadSettings};
 use regrow_control::features::route::RouteStatus;
-use regrow_model::app::{CommitId, Edition, Project};
+use regrow_model::app::{CommitId, Project};
 use regrow_model::database::DatabaseChange;
 use regrow_model::spec::Engine;
 use regrow_model::{Digest, Domain, Name, Time};
@@ -66,12 +66,9 @@ pub struct AppDetails {
     /// The name of its records, which the other routes take. It differs from the app's name after a rename.
     #[serde(default)]
     pub id: Option<Name>,
-    /// `None`: the app is new.
+    /// The format of the agent's release. A client of another one would misread these settings.
     #[serde(default)]
-    pub edition: Option<Edition>,
-    /// The edition of the cluster's new apps.
-    #[serde(default)]
-    pub default_edition: Edition,
+    pub format: u32,
     /// The names of its variables.
     #[serde(default)]
     pub variables: BTreeSet<String>,
@@ -79,9 +76,9 @@ pub struct AppDetails {
     pub settings: Settings,
     /// Its routes.
     pub routes: Vec<RouteStatus>,
-    /// `None`: the agent is older than 0.3.0, and refuses [`NewRelease::project`].
+    /// The project that it comes from.
     #[serde(default)]
-    pub origin: Option<Origin>,
+    pub origin: Origin,
     /// Whether its current release works, with its newest secrets.
     #[serde(default)]
     pub health: Health,
@@ -91,9 +88,9 @@ pub struct AppDetails {
     /// A line for each database that keeps its earlier version until an absent replica is back.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub postponed: Vec<String>,
-    /// `None`: the agent is older than 0.3.0. It builds nothing, and takes no compressed upload.
+    /// The means of the agent that responds.
     #[serde(default)]
-    pub builder: Option<builds::BuilderFacts>,
+    pub builder: builds::BuilderFacts,
     /// The versions of its runtime, if the nodes have built its current release.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub build: Option<regrow_model::app::BuildRecord>,
@@ -127,12 +124,12 @@ pub struct NewRelease {
     /// The flags that the deploy keeps.
     #[serde(default, skip_serializing_if = "UploadSettings::is_empty")]
     pub settings: UploadSettings,
-    /// For a plan, secrets that count as present, because the client sets them before the release.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub new_secrets: Vec<Name>,
-    /// The edition that is asked for. Default: the app's, or the cluster's.
+    /// See [`AppDetails::format`].
+    #[serde(default)]
+    pub format: u32,
+    /// Turns the app's sandbox on or off, unless its spec has the key. Default: as it is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub edition: Option<Edition>,
+    pub sandbox: Option<bool>,
     /// Variables to set in this release. The others stay.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub variables: BTreeMap<String, String>,
@@ -148,7 +145,7 @@ pub struct NewRelease {
     /// The app gets a database of each of these engines, unless it has one.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub databases: Vec<Engine>,
-    /// The end of the output of its builds. Only for an agent with [`builds::BuilderFacts::keeps_output`].
+    /// The end of the output of its builds.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub build_output: String,
 }

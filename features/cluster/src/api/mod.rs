@@ -10,31 +10,23 @@ use crate::client::agents;
 use crate::tasks::Retired;
 use crate::tokens;
 use crate::wire::{self, CreatedToken, PublicAuthority, TokenLine};
-use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::http::Method;
 use axum::routing::post;
 use axum::{Extension, Json};
-use regrow_agent::new_permissions;
 use regrow_agent::other_agents::refused;
 use regrow_agent::{Agent, Setup};
 use regrow_api::access::RequestContext;
-use regrow_api::mount::{Api, FORM_BYTES_MAX, Permission, Query, name, read};
+use regrow_api::mount::{Api, FORM_BYTES_MAX, Permission, Query, name};
 use regrow_api::openapi::{JsonBody, Route};
 use regrow_api::wire::Refusal;
 use regrow_client::context::{CLUSTER_INFO, ClusterInfo};
 use regrow_client::credentials::Endpoints;
 use regrow_client::keys::{CA, CA_KEY, CRL, Folder};
-use regrow_client::new_permission::NewPermission;
 use regrow_control::access::{Access, Asked};
-use regrow_control::apply::edition;
 use regrow_control::features::network;
-use regrow_control::reconcile::Command;
-use regrow_model::app::Edition;
-use regrow_model::feature::Feature;
 use regrow_model::{Kind, Name};
 use regrow_store::relocate::Switch;
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use tokio::sync::Mutex;
 
@@ -48,9 +40,7 @@ const PERMISSIONS: &[Permission] = &[
     ("/api/cluster/join-tokens/*", |request| Asked::Credentials(request.access())),
     ("/api/cluster/keys/*", |_| Asked::Maintenance("fetch the cluster's keys")),
     ("/api/cluster/node-tokens/*", |request| Asked::Credentials(request.access())),
-    (wire::UNCONFIRMED, |request| Asked::Credentials(request.access())),
     (wire::RETIRE, |_| Asked::Maintenance("take the keys from a node")),
-    (wire::EDITION, |_| Asked::Objects(Access::Write, Kind::Cluster)),
     (wire::EXPEL, |_| Asked::Maintenance("revoke a node")),
 ];
 
@@ -104,19 +94,12 @@ pub(crate) fn api(setup: &Setup, retired: Retired) -> Api {
             "Lets those tokens outlast the node.",
             removal::keep_tokens,
         )
-        .get(
-            wire::UNCONFIRMED,
-            "The permissions that an upgrade has added, and that nobody has confirmed.",
-            unconfirmed,
-        )
-        .post(wire::UNCONFIRMED, "Confirms such permissions, and responds with the rest.", confirm)
         .internal(
             Method::POST,
             wire::RETIRE,
             "Makes a node erase the key of the CA before it is removed.",
             removal::retire,
         )
-        .internal(Method::POST, wire::EDITION, "Sets the edition of a new cluster.", choose_edition)
         .internal(
             Method::POST,
             wire::EXPEL,
@@ -134,17 +117,14 @@ pub(crate) fn api(setup: &Setup, retired: Retired) -> Api {
 }
 
 async fn info(State(api): Shared) -> Answered<ClusterInfo> {
-    let edition = api.agent.inspect(|state| edition::of_cluster(state.view())).await?;
     let private_port = api.agent.inspect(|state| network::settings(state.view()).map(|network| network.port)).await?;
     Ok(Json(ClusterInfo {
-        edition,
         private_port,
         node: api.agent.node.clone(),
         authority: public_certificates(&api.folder),
         has_authority_key: api.retired.try_lock().is_ok() && api.folder.path(CA_KEY).exists(),
         shares_keys: api.agent.shares_keys,
         worker: api.agent.is_worker(),
-        takes_workers: api.agent.require(Feature::Workers).await.is_ok(),
         agents: agents::lasting(&api.agent).await?.into_iter().collect(),
     }))
 }
@@ -184,28 +164,8 @@ async fn revoke_token(State(api): Shared, Path(id): Path<String>) -> Answered<()
     Ok(Json(()))
 }
 
-async fn unconfirmed(State(api): Shared) -> Answered<BTreeSet<NewPermission>> {
-    api.agent.check_store()?;
-    Ok(Json(new_permissions::unconfirmed(&api.agent.store).await.map_err(wire::unavailable)?))
-}
-
-async fn confirm(State(api): Shared, body: JsonBody<BTreeSet<NewPermission>>) -> Answered<BTreeSet<NewPermission>> {
-    let confirmed = body.read()?;
-    api.agent.check_store()?;
-    new_permissions::confirm(&api.agent.store, &confirmed).await.map_err(wire::unavailable)?;
-    unconfirmed(State(api)).await
-}
-
 /// Only the certificates of `ca.pem`: somebody may keep a key in the same file.
 fn public_certificates(folder: &Folder) -> String {
     let all = regrow_client::keys::certificates(&folder.path(CA)).unwrap_or_default();
     all.iter().map(|der| regrow_client::keys::pem("CERTIFICATE", der)).collect()
-}
-
-async fn choose_edition(State(api): State<Arc<ClusterApi>>, body: Bytes) -> Result<Json<Edition>, Refusal> {
-    let asked = read(body)?;
-    if api.agent.command(Command::FirstEdition(asked)).await?.revision.is_some() {
-        return Ok(Json(asked));
-    }
-    Ok(Json(api.agent.inspect(|reconciler| edition::of_cluster(reconciler.view())).await?))
 }

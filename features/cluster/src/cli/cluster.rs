@@ -20,7 +20,7 @@ enum Verb {
     /// Create a cluster from bare machines, over ssh
     ///
     /// It does what `regrow node add` does for a new cluster, and turns on the private network.
-    /// The cluster's apps get edition 2, and its recovery key is saved on this machine.
+    /// The cluster's recovery key is saved on this machine.
     /// After an interruption or a failure, run the same command again.
     ///
     /// Examples:

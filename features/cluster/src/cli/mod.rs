@@ -1,9 +1,7 @@
 //! `regrow cluster`, `regrow context`, and the verbs of `regrow node` that set up machines.
 
 mod add;
-mod affected;
 mod cluster;
-mod confirm;
 mod context;
 #[cfg(feature = "agent")]
 mod from_backup;
@@ -15,7 +13,7 @@ mod over_ssh;
 pub mod removal;
 mod token;
 mod upgrade;
-mod upgrade_pause;
+mod upgrade_notices;
 mod upgrade_programs;
 mod waiting;
 
@@ -31,7 +29,6 @@ use regrow_client::target::Target;
 pub enum NodeCommand {
     Add(add::Add),
     Upgrade(upgrade::Upgrade),
-    Confirm(confirm::Confirm),
     #[cfg(feature = "agent")]
     Init(join::Init),
     Token(token::Token),
@@ -57,7 +54,6 @@ impl NodeCommand {
         match self {
             NodeCommand::Add(verb) => machines::interruptible(verb.run(target)).await,
             NodeCommand::Upgrade(verb) => machines::interruptible(verb.run(target)).await,
-            NodeCommand::Confirm(verb) => verb.run(target).await,
             #[cfg(feature = "agent")]
             NodeCommand::Init(verb) => verb.run(target).await,
             NodeCommand::Token(verb) => verb.run(target).await,

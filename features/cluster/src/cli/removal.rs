@@ -46,15 +46,10 @@ impl Expulsion {
         node: &Name,
         tokens: TokenPolicy,
     ) -> Result<Option<Expulsion>, Failure> {
-        let info = match client.get::<ClusterInfo>(CLUSTER_INFO).await {
-            Ok(info) if info.authority.is_empty() => return Ok(None),
-            Ok(info) => info,
-            Err(failure) if matches!(failure.code, Code::Unreachable | Code::TimedOut) => return Err(failure),
-            Err(_) => {
-                say_still_valid(node, "this agent is of an earlier release");
-                return Ok(None);
-            }
-        };
+        let info: ClusterInfo = client.get(CLUSTER_INFO).await?;
+        if info.authority.is_empty() {
+            return Ok(None);
+        }
         let urls = info.agents.iter().filter(|(name, _)| *name != node).map(|(_, urls)| Some(urls.http.clone()));
         let others = match client {
             _ if info.node != *node => vec![client.clone()],
@@ -153,10 +148,10 @@ async fn announce_tokens(client: &Client, node: &Name, policy: TokenPolicy) -> R
         Ok(names) if names.is_empty() => return Ok(()),
         Ok(names) => names.join(", "),
         Err(failure) if policy == TokenPolicy::Keep => {
-            let help = "--keep-tokens needs the role admin and agents of 0.3.0; --keep-keys revokes nothing";
+            let help = "--keep-tokens needs the role admin; --keep-keys revokes nothing";
             return Err(Failure::new(failure.code, format!("cannot list the tokens of {node}: {failure}\n  {help}")));
         }
-        // An operator revokes nothing, and an earlier release names the tokens afterwards.
+        // An operator revokes nothing.
         Err(_) => return Ok(()),
     };
     if policy == TokenPolicy::Keep {

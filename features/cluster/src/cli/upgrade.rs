@@ -1,6 +1,5 @@
-use super::affected::{self, EarlierRelease};
 use super::machines::{MachineFlags, combined, named, whole_and_current};
-use super::upgrade_pause;
+use super::upgrade_notices;
 use super::upgrade_programs::ProgramUpdates;
 use super::waiting::{not_yet, retry};
 use crate::client::package::{Package, Packages};
@@ -13,8 +12,7 @@ use regrow_client::exit::{Code, Failure, print, say};
 use regrow_client::ssh::{Ssh, SshHost};
 use regrow_client::target::Target;
 use regrow_control::status::{NodeStatus, Status};
-use regrow_model::run::Run;
-use regrow_model::{Name, View};
+use regrow_model::{Name, format};
 use regrow_text::{columns, counted};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -33,7 +31,7 @@ const BACK_MAX: Duration = Duration::from_secs(60);
 ///
 /// Examples:
 ///   regrow node upgrade
-///   regrow node upgrade n1 --package regrow_0.3.0_amd64.deb
+///   regrow node upgrade n1 --package regrow_0.4.0_amd64.deb
 ///   regrow node upgrade admin@10.0.0.4 admin@10.0.0.5
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
@@ -96,9 +94,8 @@ impl Upgrade {
             say(format!("Warning: node {} has failed. Upgrade it when it is back.", member.name));
         }
         let outdated = Vec::from_iter(nodes.iter().filter(|upgrade| !upgrade.is_done()));
-        if let Some(oldest) = outdated.iter().filter_map(|upgrade| EarlierRelease::of(&upgrade.node.version)).min() {
-            // Control nodes come first, and only they have the spec.
-            print_affected(oldest, &nodes[0].remote).await?;
+        if !outdated.is_empty() {
+            upgrade_notices::print_all(&nodes[0].remote).await?;
         }
         if self.flags.dry_run || outdated.is_empty() && programs.is_empty() {
             return Ok(());
@@ -122,7 +119,6 @@ impl Upgrade {
     ) -> Result<(), Failure> {
         for (done, upgrade @ NodeUpgrade { node, .. }) in nodes.iter().enumerate() {
             let upgraded = self.upgrade(upgrade, packages, cluster).await;
-            upgrade_pause::end(cluster).await;
             upgraded.map_err(|failure| {
                 named(
                     format!(
@@ -160,19 +156,13 @@ impl Upgrade {
     async fn upgrade(&self, upgrade: &NodeUpgrade<'_>, packages: &Packages, cluster: &Client) -> Result<(), Failure> {
         let NodeUpgrade { node, remote, package } = upgrade;
         let (name, agent) = (&node.name, remote.client());
-        // Earlier releases cannot hold their worker.
-        let is_recent = remote.machine.can_join && remote.machine.agent == AgentState::Current;
-        let can_hold = !node.worker && (is_recent || agent.post::<bool>(HOLD, &()).await.is_ok());
+        // A worker runs no jobs.
+        let can_hold = !node.worker;
         let idle = async || {
-            let is_idle = if can_hold { agent.post(HOLD, &()).await? } else { !runs_jobs(cluster, name).await? };
-            is_idle
-                .then_some(())
-                .ok_or_else(|| not_yet(format!("jobs still run on {name}; `regrow job runs` lists them")))
+            let is_idle = !can_hold || agent.post(HOLD, &()).await?;
+            is_idle.ok_or_else(|| not_yet(format!("jobs still run on {name}; `regrow job runs` lists them")))
         };
-        let prepare_restart = async || {
-            retry(self.wait, &idle).await?;
-            retry(BACK_MAX, async || upgrade_pause::begin(cluster).await).await
-        };
+        let prepare_restart = async || retry(self.wait, &idle).await;
         prepare_restart().await?;
         if !remote.machine.digests.contains(&package.build.sha256) {
             say(format!("{name}: installing regrow"));
@@ -210,30 +200,6 @@ fn print_plan(nodes: &[NodeUpgrade<'_>]) -> Result<(), Failure> {
     print(&format!("To install: {}\n{}", Vec::from_iter(sources).join(", "), columns(&rows)))
 }
 
-async fn print_affected(since: EarlierRelease, remote: &RemoteMachine) -> Result<(), Failure> {
-    let view = read_spec(remote).await.unwrap_or_else(|failure| {
-        say(format!(
-            "Warning: cannot read the spec on {}, so no affected object is named: {failure}",
-            remote.login.host
-        ));
-        View::default()
-    });
-    let changes = String::from_iter(affected::changes(since, &view).iter().map(|change| format!("  - {change}\n")));
-    if !changes.is_empty() {
-        print(&format!("The upgrade affects:\n{changes}"))?;
-    }
-    print("All changes and steps: docs/guide/upgrade.md\n")
-}
-
-/// Uses the node's own command, because earlier releases have no route for these records.
-async fn read_spec(remote: &RemoteMachine) -> Result<View, Failure> {
-    let mut output = String::new();
-    for prefix in affected::RECORDS {
-        output += &remote.regrow(&format!("kv get {prefix} --prefix --json"), "").await?;
-    }
-    affected::read_records(&output).map_err(Failure::failed)
-}
-
 /// The node that a machine is, if it can be upgraded.
 fn check<'a>(
     remote: &RemoteMachine,
@@ -250,6 +216,10 @@ fn check<'a>(
     let node = status.nodes.iter().find(is_it).filter(|_| is_trusted).ok_or_else(|| {
         refuse("it is no running node of this cluster: `regrow node add --package FILE` installs and starts one")
     })?;
+    if !format::can_roll_from(&node.version) {
+        let previous = format::PREVIOUS_RELEASE;
+        return Err(refuse(&format!("it has release {}: upgrade the cluster to {previous} first", node.version)));
+    }
     match machine.agent {
         AgentState::Current | AgentState::Outdated => {}
         AgentState::Stopped => return Err(refuse("no agent runs in /var/lib/regrow: `regrow node add` starts it")),
@@ -263,12 +233,6 @@ fn check<'a>(
 
 async fn current(cluster: &Client) -> Result<Status, Failure> {
     whole_and_current(cluster.get("/api/status").await?)
-}
-
-/// The id of a worker is its node, a dash and a random part.
-async fn runs_jobs(cluster: &Client, node: &Name) -> Result<bool, Failure> {
-    let runs: Vec<Run> = cluster.get("/api/runs?state=running&ended=false&limit=10000").await?;
-    Ok(runs.iter().filter_map(|run| run.worker.as_ref()?.rsplit_once('-')).any(|(at, _)| at == node.as_str()))
 }
 
 async fn keep_holding(agent: &Client) -> std::convert::Infallible {

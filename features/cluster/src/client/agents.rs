@@ -69,7 +69,6 @@ pub(crate) async fn reach(agent: &Agent, node: Name, hop: Hop) -> Result<(), Age
             Ok(Err(failure)) if matches!(failure.code, Code::Unreachable | Code::TimedOut) => {
                 Err(unavailable(failure.message.lines().next().unwrap_or_default()))
             }
-            // An earlier release does not know the route.
             Ok(_) => return Ok(()),
             Err(_) => Err(unavailable(format!("the agent at {url} does not answer"))),
         };

@@ -4,7 +4,7 @@
 
 use super::local::{LocalMachine, RESTORING, cannot};
 use crate::wire::ClusterRestore;
-use regrow_agent::issued;
+use regrow_agent::{issued, migration};
 use regrow_backup::cluster::{ClusterSnapshot, KEYS, MASTER_KEY, STORE, UPLOADS};
 use regrow_client::exit::Failure;
 use regrow_client::keys::{self, Authority, CA, CA_KEY, CA_OLD_KEY, CRL, CertificateRequest, Folder};
@@ -77,6 +77,7 @@ impl<'a> RestoredFiles<'a> {
             return Err(locked(&error));
         }
         let generation = self.request.source.next_generation(&self.machine.data, &self.request.backup).await?;
+        migration::migrate(&engine).await.map_err(failed)?;
         forget_machines(&engine, self.request, generation).await?;
         self.create_keys(node)?;
         issued::retire_nodes(&engine, &self.machine.staging).await.map_err(Failure::failed)?;
@@ -154,6 +155,9 @@ async fn read_records(engine: &Engine) -> Result<(View, Vec<Key>), Failure> {
         };
         // The view lists such a record as unknown.
         let _ = view.apply(&key, Some(&found.value), Revision(found.mod_revision.0));
+    }
+    if !regrow_model::format::is_current(&view) {
+        return Err(Failure::failed("a later release of Regrow has made this backup\n  use that release"));
     }
     match view.unknown.keys().next() {
         Some(key) => Err(Failure::failed(format!(

@@ -43,8 +43,6 @@ pub(crate) struct Machine {
     pub(crate) version: Option<String>,
     pub(crate) is_packaged: bool,
     pub(crate) can_join: bool,
-    /// Its Regrow has `node join --moved`.
-    pub(crate) can_move: bool,
     /// The SHA-256 of the program, and of the package that it came from.
     pub(crate) digests: Vec<String>,
     pub(crate) agent: AgentState,
@@ -125,7 +123,6 @@ impl Machine {
             version: one("version").strip_prefix("regrow ").map(str::to_owned),
             is_packaged: one("packaged") == "yes",
             can_join: one("can-join") == "yes",
-            can_move: one("can-move") == "yes",
             digests: all("digest").map(str::to_owned).collect(),
             agent: match one("agent").as_str() {
                 "current" => AgentState::Current,

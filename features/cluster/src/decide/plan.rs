@@ -99,9 +99,7 @@ impl Planner {
             problems.extend(build.mismatch(machine).map(MachineProblem::Package));
         }
         problems.extend(self.address_problem(machine, &plan));
-        if entry == Entry::Moved && !machine.can_move {
-            problems.push(MachineProblem::CannotMove(plan.node.clone()));
-        } else if entry != Entry::New && !machine.can_join && machine.agent != AgentState::Stopped {
+        if entry != Entry::New && !machine.can_join && machine.agent != AgentState::Stopped {
             problems.push(MachineProblem::EarlierRelease);
         }
         if wanted.is_some_and(|wanted| *wanted != plan.node) {
@@ -245,14 +243,12 @@ mod tests {
     fn only_a_node_that_lacks_its_address_moves() {
         let moved = |report: &str| plan(report, |planner| planner.accepts_moves = true);
         let entry_and_address = |report: &str| moved(report).map(|plan| (plan.entry, plan.address.to_string()));
-        let running = "certificate db\ncan-join yes\ncan-move yes\nagent current";
+        let running = "certificate db\ncan-join yes\nagent current";
         assert_eq!(entry_and_address(running), Ok((Entry::Moved, "10.0.0.2".to_owned())));
         let unmoved = format!("{running}\naddress 10.0.0.1");
         assert_eq!(entry_and_address(&unmoved), Ok((Entry::Member, "10.0.0.1".to_owned())));
         let taken = MachineProblem::TakenBy("db".parse().expect("a name"));
-        assert_eq!(moved("certificate web\ncan-move yes\naddress 10.0.0.1"), Err(taken.into()));
-        let earlier = MachineProblem::CannotMove("db".parse().expect("a name"));
-        assert_eq!(moved("certificate db\ncan-join yes"), Err(earlier.into()));
+        assert_eq!(moved("certificate web\naddress 10.0.0.1"), Err(taken.into()));
     }
 
     #[test]

@@ -1,7 +1,6 @@
 //! The ports that nodes need on each other, and which of them to test before machines are added.
 
 use regrow_model::Name;
-use regrow_model::app::Edition;
 use regrow_model::spec::{NodeNetwork, Ports};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -34,7 +33,6 @@ pub(crate) struct Port {
 /// The settings of a cluster that decide what its machines need.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ClusterNetwork {
-    pub(crate) edition: Edition,
     /// The UDP port of the private network, if that is on.
     pub(crate) private_port: Option<u16>,
 }
@@ -64,11 +62,6 @@ impl Port {
 }
 
 impl ClusterNetwork {
-    /// Whether a problem with a machine's ports or programs stops the command. Edition 1 only warns.
-    pub(crate) fn is_strict(self) -> bool {
-        self.edition >= Edition::Second
-    }
-
     /// The ports that two nodes need on each other.
     pub(crate) fn ports_between(self, one: &Peer, other: &Peer) -> Vec<Port> {
         let mut ports = vec![self.private_port.map_or_else(instance_ports, Port::udp)];
@@ -153,7 +146,7 @@ mod tests {
 
     #[test]
     fn workers_need_fewer_ports() {
-        let private = ClusterNetwork { edition: Edition::Second, private_port: Some(51820) };
+        let private = ClusterNetwork { private_port: Some(51820) };
         let (control, worker) = (peer(1, true, true), peer(2, false, true));
         assert_eq!(listed(private.ports_between(&worker, &worker)), "51820/udp");
         assert_eq!(listed(private.ports_between(&worker, &control)), "51820/udp 8500/tcp");

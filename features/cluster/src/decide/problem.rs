@@ -40,11 +40,6 @@ pub(crate) enum MachineProblem {
     OutsideNetwork { node: Name, address: IpAddr, network: IpNet },
     #[error("it is a node with an earlier release: run `regrow node upgrade` first")]
     EarlierRelease,
-    #[error(
-        "it has an earlier release, whose nodes cannot move: give it its former address and run `regrow node upgrade`, \
-         or run `regrow node remove {0}` and add it again"
-    )]
-    CannotMove(Name),
     #[error("it is the node {0}, and a node cannot be renamed")]
     Renamed(Name),
     #[error("{node} ({address}) in this command has the same name or address")]

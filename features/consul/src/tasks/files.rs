@@ -124,9 +124,6 @@ pub(crate) async fn review(folders: Vec<PathBuf>, dns: &DnsConfig) -> (Vec<Strin
 /// Returns the definitions in the valid files, and an error line for each of the others.
 fn parse(files: &Files) -> (Operation, Vec<String>) {
     let (mut definitions, mut unreadable, mut problems) = (Definitions::default(), BTreeSet::new(), Vec::new());
-    // Earlier releases asked for a copy in JSON, which may have been edited since. It goes on counting.
-    let mut files = Vec::from_iter(files);
-    files.sort_by_key(|(name, _)| is_hcl(Path::new(name)));
     for (name, text) in files {
         if let Err(why) = text.clone().and_then(|text| add(&mut definitions, name, &text)) {
             problems.push(format!("{name} is not used: {why}"));

@@ -9,7 +9,6 @@ use regrow_agent::Ticker;
 use regrow_agent::task::TaskSet;
 use regrow_backoff::Backoff;
 use regrow_client::connection::Client;
-use regrow_client::new_permission::NewPermission;
 use regrow_model::spec::protocol::HttpRequest;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -30,10 +29,6 @@ const COMMAND_MAX: Duration = Duration::from_secs(3_600);
 
 /// Starts and stops watches as their files change. A file that cannot be read keeps those that it had.
 pub(crate) async fn run((registry, mut changes): (Arc<RegistryApi>, Receiver<Files>), mut ticker: Ticker) {
-    // Release 0.1.0 had no workers.
-    if !registry.agent.is_worker() {
-        until_confirmed(&registry, &changes, &mut ticker).await;
-    }
     let (mut tasks, mut wanted) = (TaskSet::new(), BTreeMap::new());
     let mut running: Vec<(Watch, AbortHandle)> = Vec::new();
     loop {
@@ -57,43 +52,6 @@ pub(crate) async fn run((registry, mut changes): (Arc<RegistryApi>, Receiver<Fil
             never = tasks.propagate_panics() => match never {},
         }
     }
-}
-
-/// Whether there are watches that wait for a confirmation.
-pub(crate) async fn are_unconfirmed(registry: &RegistryApi) -> bool {
-    let files = super::files::read(registry.folders.clone()).await.unwrap_or_default();
-    has_watches(&files)
-        && !registry.agent.is_worker()
-        && registry.agent.check_store().is_ok()
-        && matches!(
-            regrow_agent::new_permissions::is_granted(&registry.agent.store, NewPermission::Watches).await,
-            Ok(false)
-        )
-}
-
-/// After a first refusal, the store is read only while there are watches.
-async fn until_confirmed(registry: &RegistryApi, files: &Receiver<Files>, ticker: &mut Ticker) {
-    let mut changes = files.clone();
-    let mut has_warned = false;
-    loop {
-        match regrow_agent::new_permissions::is_granted(&registry.agent.store, NewPermission::Watches).await {
-            Ok(true) => return,
-            Ok(false) => {
-                ticker.ran();
-                let is_needed = changes.wait_for(has_watches).await.is_ok();
-                if is_needed && !has_warned {
-                    tracing::warn!("--services: {}", NewPermission::Watches.notice());
-                    has_warned = true;
-                }
-            }
-            Err(error) => tracing::debug!("cannot read whether watches may run: {error}"),
-        }
-        ticker.tick().await;
-    }
-}
-
-fn has_watches(files: &Files) -> bool {
-    ConsulSettings::of(files).watches.values().any(|watches| !watches.is_empty())
 }
 
 /// As in Consul, a handler that fails is not repeated before the next change.

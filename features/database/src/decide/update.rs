@@ -1,12 +1,10 @@
 //! When a PostgreSQL gets the programs of this release of Regrow by itself.
 
-use regrow_control::apply::require;
 use regrow_model::app::{App, Commit};
 use regrow_model::database::{AppDatabase, DatabaseChange, DatabaseRecord};
-use regrow_model::feature::Feature;
 use regrow_model::primary::PrimaryState;
 use regrow_model::spec::Engine;
-use regrow_model::{Digest, Name, Time, View};
+use regrow_model::{Digest, Name, Time, View, format};
 use std::time::Duration;
 
 /// The pause after an update that has failed, as when the mirror lacks its files.
@@ -45,7 +43,7 @@ pub(crate) fn next(
 fn has_one_release(view: &View) -> bool {
     let mut versions = view.nodes.values().map(|node| &node.version);
     let first = versions.next();
-    versions.all(|version| Some(version) == first) && require(view, Feature::PinnedPrograms).is_ok()
+    versions.all(|version| Some(version) == first) && format::is_current(view)
 }
 
 fn updates(app: App<'_>) -> impl Iterator<Item = &Commit> {
@@ -92,8 +90,8 @@ mod tests {
 
     fn set_release(world: &mut World, node: &str, version: &str) {
         let known = observed::Node::clone(&world.view.nodes[&name(node)]);
-        let node_record = observed::Node { version: version.into(), features: Feature::known(), ..known };
-        world.put(Record::Node(name(node), node_record));
+        let node_record = observed::Node { version: version.into(), ..known };
+        world.put(Record::Node(name(node), Box::new(node_record)));
     }
 
     /// The apps `blog` and `shop`, each with a healthy PostgreSQL of the recipe `old` on two nodes.

@@ -10,13 +10,11 @@ use recipe::Recipe;
 use regrow_agent::Agent;
 use regrow_api::AgentError;
 use regrow_app::context::{Context, DatabaseProvider, PrepareError};
-use regrow_control::apply::require;
 use regrow_control::features::database::{Registration, Request};
 use regrow_control::reconcile::Command;
 use regrow_model::Name;
 use regrow_model::app::App;
 use regrow_model::database::{AppDatabase, DatabaseRecord, key_secret, login_secret};
-use regrow_model::feature::Feature;
 use regrow_text::Secret;
 
 /// The feature `app` calls this for each database of a release.
@@ -37,8 +35,6 @@ async fn prepare(context: &Context, app: App<'_>, database: &mut AppDatabase) ->
     let record = register(&context.agent, app, database).await?;
     database.port = Some(record.port);
     if database.runtime.is_none() {
-        // Each node runs these programs with its own binary as their manager.
-        context.agent.inspect(|reconciler| require(reconciler.view(), Feature::PinnedPrograms)).await??;
         let recipe = Recipe::of(database, &record);
         database.runtime = Some(runtime::provide(context, app, &database.name, &recipe).await?);
         database.recipe = Some(recipe.id());

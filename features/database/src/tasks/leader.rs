@@ -9,12 +9,10 @@ use crate::decide::upkeep;
 use regrow_agent::json_key::JsonKey;
 use regrow_agent::{Agent, Ticker};
 use regrow_api::AgentError;
-use regrow_control::apply::require;
 use regrow_control::features::database::Request;
 use regrow_control::reconcile::Command;
 use regrow_model::access::{Grant, Role, Seal, TOKENS, Token};
-use regrow_model::database::{DatabaseProblem, DatabaseRecord, TOKEN_PREFIX, key_secret};
-use regrow_model::feature::Feature;
+use regrow_model::database::{DatabaseRecord, TOKEN_PREFIX, key_secret};
 use regrow_model::{Digest, InstanceId, Name, View};
 use regrow_node::clock::now;
 use regrow_store::DeleteRangeRequest;
@@ -31,8 +29,6 @@ struct DatabaseWork {
     record: DatabaseRecord,
     settings: Option<Settings>,
     is_forgotten: bool,
-    /// All agents can read all kinds of problems in its record.
-    knows_all_problems: bool,
     archive_move: Option<(InstanceId, Name)>,
 }
 
@@ -72,7 +68,6 @@ fn work_of(view: &View) -> Vec<DatabaseWork> {
         name: name.clone(),
         record: record.clone(),
         settings: Settings::of(view, name, record),
-        knows_all_problems: require(view, Feature::PinnedPrograms).is_ok(),
         is_forgotten: upkeep::is_forgotten(view, name, record),
         archive_move: upkeep::archive_move(view, name, record, now()),
     };
@@ -111,10 +106,7 @@ async fn keep(
         founding_error: read(agent, keys.founding_report()).await?,
         loss: read(agent, keys.loss_report()).await?,
     };
-    let mut report = reports.sum(name, settings, now());
-    if !database.knows_all_problems {
-        report.problems.retain(|kind, _| *kind <= DatabaseProblem::Memory);
-    }
+    let report = reports.sum(name, settings, now());
     request(agent, name, Request::Observe { version: reports.version(), report }).await?;
     if let Some((instance, node)) = database.archive_move.clone() {
         tracing::info!("database {name}: the node of its archive is gone, so {instance} starts empty on {node}");

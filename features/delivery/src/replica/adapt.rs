@@ -43,7 +43,10 @@ pub fn adapt(spec: &mut Spec, name: &Name, scale: f64) {
         if group.provider == Provider::Process {
             // Their control groups would be among those of the real cluster.
             (group.limits.cpu, group.limits.memory_mib) = (None, None);
-            group.user = group.user.take().filter(|_| super::is_root());
+            if !super::is_root() {
+                // The replica of a user who is not root has no other user.
+                group.user = Some("root".to_owned());
+            }
         }
     }
     for least in templates.values_mut().flat_map(|template| template.guard.min.values_mut()) {

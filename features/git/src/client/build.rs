@@ -57,7 +57,6 @@ impl BuildFolder {
         let built = async {
             let committed = mirror.export(commit, &deploy.wanted.spec.spec_location().0, &archive).await?;
             let mut command = self.command(deploy, &source, settings, &blobs);
-            command.arg(format!("--edition={}", inputs.settings.edition));
             // A local build would run the branch's commands as the agent's user.
             let is_confined =
                 inputs.preview_privileges.as_ref().is_some_and(|allowed| !allowed.contains(&Privilege::Root));

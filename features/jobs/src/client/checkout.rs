@@ -10,7 +10,7 @@ impl Try<'_> {
     pub(super) async fn checkout(&self, task: &Checkout) -> TaskResult {
         let path = self.checkout_folder();
         let _ = std::fs::remove_dir_all(&path);
-        if let Err(error) = folder::make(&path) {
+        if let Err(error) = folder::make_for_all(&path) {
             return TaskResult::refused(error.text);
         }
         // As for git, a colon before the first slash makes it a URL.

@@ -4,7 +4,7 @@ use regrow_model::observed::WorldError;
 use regrow_node::error::io_error;
 use std::fs;
 use std::io::Write;
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 /// Makes a folder for its owner alone, and those that it is in.
@@ -14,6 +14,13 @@ pub(super) fn make(path: &Path) -> Result<(), WorldError> {
         .mode(0o700)
         .create(path)
         .map_err(|source| io_error(format!("cannot make the folder {}", path.display()), &source))
+}
+
+/// The same, but the groups of a replica can run in it as another user. The folders above it keep everybody else out.
+pub(super) fn make_for_all(path: &Path) -> Result<(), WorldError> {
+    make(path)?;
+    fs::set_permissions(path, fs::Permissions::from_mode(0o755))
+        .map_err(|source| io_error(format!("cannot set the mode of {}", path.display()), &source))
 }
 
 /// Removed when dropped.

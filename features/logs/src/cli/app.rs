@@ -6,8 +6,8 @@ use regrow_control::features::app::DeployDetails;
 use regrow_model::{Kind, Name};
 
 impl Logs {
-    /// `is_binding`: a name outside the app gets a note, because the user has probably not meant it.
-    pub fn limit_to(&mut self, app: &DeployDetails, is_binding: bool) -> Result<(), Failure> {
+    /// A name outside the app gets a note, because the user has probably not meant it.
+    pub fn limit_to(&mut self, app: &DeployDetails) -> Result<(), Failure> {
         if self.status || self.into.is_some() {
             return Ok(());
         }
@@ -18,7 +18,7 @@ impl Logs {
                 return Ok(());
             }
             if Name::new(word).is_ok() || word.starts_with("route/") {
-                if is_binding && word != app_name.as_str() {
+                if word != app_name.as_str() {
                     say(format!("Note: {word} is not of the app {app_name}."));
                 }
                 return Ok(());

@@ -86,7 +86,7 @@ const BUTTONS: [Button; 17] = [
         effect: "The run is stopped. What it has done so far stays." },
     Button { verb: Verb::Retry, key: "retry", label: "Retry run", kind: Kind::Job, command: "job retry",
         effect: "A new run is queued with the same parameters." },
-    Button { verb: Verb::GoBack, key: "back", label: "Roll back", kind: Kind::Deploy, command: "deploy back",
+    Button { verb: Verb::GoBack, key: "back", label: "Roll back", kind: Kind::Deploy, command: "rollback --app",
         effect: "An earlier release is rolled out, without its release command. Data stays as it is. A deploy from git is paused." },
     Button { verb: Verb::RetryRelease, key: "retry-release", label: "Retry", kind: Kind::Deploy, command: "deploy retry",
         effect: "The newest release is tried again, with its release command." },
@@ -213,9 +213,8 @@ impl Change {
     async fn confirmed(pages: &Pages, viewer: &Viewer, form: &Fields) -> Result<Change, Refusal> {
         viewer.check_form(form)?;
         let change = Change::read(viewer)?;
-        // The forms of release 0.2.0 have no basis.
-        if let Some(planned) = form.given(basis::FIELD) {
-            basis::check(&planned, &change.basis(pages).await?.unwrap_or_default())?;
+        if let Some(present) = change.basis(pages).await? {
+            basis::check(form.get(basis::FIELD), &present)?;
         }
         Ok(change)
     }

@@ -6,9 +6,10 @@ use regrow_model::spec::ScriptFolder;
 use regrow_node::child::{Leftovers, Running, Stream};
 use regrow_node::error::{error, io_error};
 use regrow_node::output::Output;
+use regrow_node::{SandboxLauncher, ShimCommand};
+use std::collections::BTreeMap;
 use std::io::{self, Read};
 use std::os::unix::fs::MetadataExt;
-use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
@@ -44,19 +45,7 @@ pub(super) async fn run(
 ) -> Result<Printed, WorldError> {
     let folder = Path::new(&settings.folder);
     check(folder, name)?;
-    let mut command = Command::new(program);
-    command.args([
-        "supervisor",
-        regrow_node::supervisor::LAUNCH,
-        &std::process::id().to_string(),
-        &settings.memory_mib.to_string(),
-    ]);
-    command.arg(folder.join(name)).current_dir(folder).env_clear().envs(regrow_node::exec::base_environment());
-    if let Some(user) = &settings.user {
-        let user = regrow_node::owner::user(user).map_err(|unknown| error(WorldErrorKind::Refused, unknown.text))?;
-        command.uid(user.uid.as_raw()).gid(user.gid.as_raw()).envs(regrow_node::exec::user_environment(&user));
-    }
-    command.envs(variables.iter().cloned()).envs(&settings.environment).stdin(Stdio::piped());
+    let mut command = command(program, settings, name, variables)?;
     let cannot = |source| WorldError { kind: WorldErrorKind::Other, ..io_error(format!("cannot run {name}"), &source) };
     let (mut output, mut errors, output_mib) = (Vec::new(), Output::new(limits::OUTPUT_BYTES_MAX), settings.output_mib);
     let keep = |stream, bytes: &[u8]| {
@@ -84,6 +73,34 @@ pub(super) async fn run(
         }
         _ => Ok(printed),
     }
+}
+
+/// The supervisor's launcher sets the limits. Before it, the shim's launcher changes the user.
+fn command(
+    program: &Path,
+    settings: &ScriptFolder,
+    name: &str,
+    variables: &[(String, String)],
+) -> Result<Command, WorldError> {
+    let mut words = vec![
+        program.display().to_string(),
+        "supervisor".to_owned(),
+        regrow_node::supervisor::LAUNCH.to_owned(),
+        std::process::id().to_string(),
+        settings.memory_mib.to_string(),
+        Path::new(&settings.folder).join(name).display().to_string(),
+    ];
+    let mut environment = BTreeMap::from_iter(variables.iter().cloned().chain(settings.environment.clone()));
+    if let Some(user) = &settings.user {
+        regrow_node::owner::user(user).map_err(|unknown| error(WorldErrorKind::Refused, unknown.text))?;
+        let shim = ShimCommand { program: program.to_owned(), arguments: vec!["shim".to_owned()] };
+        let launcher = SandboxLauncher::as_user(&shim, user, &words, &settings.folder, environment);
+        (words, environment) = (launcher.command, launcher.environment);
+    }
+    let mut command = Command::new(&words[0]);
+    command.args(&words[1..]).current_dir(&settings.folder).stdin(Stdio::piped());
+    command.env_clear().envs(regrow_node::exec::base_environment()).envs(environment);
+    Ok(command)
 }
 
 pub(super) fn is_script(folder: &Path, name: &str) -> bool {

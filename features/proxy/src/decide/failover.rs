@@ -125,7 +125,7 @@ mod tests {
             cause: CauseId::new(Time(0), 0),
         };
         let mut view = View::default();
-        view.put(Record::Node(name("alive"), observed::Node::default()), Revision(1));
+        view.put(Record::Node(name("alive"), Box::default()), Revision(1));
         view.put(Record::Endpoint(name("db"), endpoint.instance.clone(), Box::new(endpoint)), Revision(2));
         Arc::new(Catalog::of(&view))
     }

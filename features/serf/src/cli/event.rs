@@ -10,7 +10,7 @@ use serde_json::{Map, Value};
 ///   regrow serf event deploy 1.4.2
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
-pub struct Event {
+pub(super) struct Event {
     /// Name of the event
     #[arg(value_name = "NAME")]
     name: String,
@@ -23,7 +23,7 @@ pub struct Event {
 }
 
 impl Event {
-    pub async fn run(self, target: &Target) -> Result<(), Failure> {
+    pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
         let fire = UserEvent { name: self.name, payload: self.payload, coalesce: self.coalesce };
         let _: Map<String, Value> = target.client()?.post("/api/gossip/event", &fire).await?;
         Ok(())

@@ -5,7 +5,7 @@ use regrow_client::target::Target;
 
 /// List and rotate the keys that encrypt gossip
 #[derive(Args)]
-pub struct Gossip {
+pub(super) struct Gossip {
     #[command(subcommand)]
     verb: Verb,
 }
@@ -57,7 +57,7 @@ enum KeysVerb {
 }
 
 impl Gossip {
-    pub async fn run(self, target: &Target) -> Result<(), Failure> {
+    pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
         let Verb::Keys(Keys { verb }) = self.verb;
         let (op, key, json) = match verb {
             KeysVerb::List { json } => ("list", String::new(), json),

@@ -17,7 +17,7 @@ use std::time::Duration;
 ///   regrow serf join web-1.example:7946 web-2.example:7946
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
-pub struct Join {
+pub(super) struct Join {
     /// Members to contact, as HOST[:PORT]. Default port: 7946
     #[arg(value_name = "ADDR", required = true)]
     addresses: Vec<String>,
@@ -27,7 +27,7 @@ pub struct Join {
 }
 
 impl Join {
-    pub async fn run(self, target: &Target) -> Result<(), Failure> {
+    pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
         let wanted = Wanted { addresses: self.addresses, replay: self.replay };
         let client = target.client()?;
         let joined: Joined = client.post("/api/join", &wanted).await?;
@@ -49,14 +49,14 @@ impl Join {
 /// drain`. To return to the cluster, run `regrow serf join`.
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
-pub struct Leave {
+pub(super) struct Leave {
     /// How long to wait until the instances have moved
     #[arg(long, value_name = "TIME", default_value = "5m", value_parser = humantime::parse_duration)]
     wait: Duration,
 }
 
 impl Leave {
-    pub async fn run(self, target: &Target) -> Result<(), Failure> {
+    pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
         let client = target.client()?;
         let status: Status = client.get("/api/status").await?;
         if let Some(here) = status.node.filter(|_| status.nodes.len() > 1) {
@@ -78,7 +78,7 @@ impl Leave {
 ///   regrow serf force-leave web-3 --prune
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
-pub struct ForceLeave {
+pub(super) struct ForceLeave {
     /// Name of the member
     #[arg(value_name = "NAME")]
     name: String,
@@ -88,7 +88,7 @@ pub struct ForceLeave {
 }
 
 impl ForceLeave {
-    pub async fn run(self, target: &Target) -> Result<(), Failure> {
+    pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
         let wanted = regrow_api::wire::members::ForceLeave { name: self.name, prune: self.prune };
         let client = target.client()?;
         match client.post::<Map<String, Value>>("/api/gossip/force-leave", &wanted).await {

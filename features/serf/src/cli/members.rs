@@ -11,7 +11,7 @@ use regrow_client::target::Target;
 ///   regrow serf members --json | jq -r '.[].address'
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
-pub struct Members {
+pub(super) struct Members {
     /// Only members in this state: alive, suspect, leaving, left or failed
     #[arg(long, value_name = "STATE")]
     status: Option<String>,
@@ -24,7 +24,7 @@ pub struct Members {
 }
 
 impl Members {
-    pub async fn run(self, target: &Target) -> Result<(), Failure> {
+    pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
         let wanted = self.tag.iter().map(|tag| {
             tag.split_once('=').ok_or_else(|| Failure::usage(format!("--tag: write `{tag}` as NAME=VALUE")))
         });

@@ -15,8 +15,6 @@ use regrow_client::target::Target;
 
 /// Membership, events and queries, compatible with Serf
 ///
-/// Each of these commands also works without the word `serf`.
-///
 /// Examples:
 ///   regrow serf members
 ///   regrow serf event deploy v2
@@ -27,10 +25,8 @@ pub struct Serf {
     command: Command,
 }
 
-/// The commands below `regrow serf`.
 #[derive(Subcommand)]
-#[expect(missing_docs, reason = "a comment here would replace the command's help")]
-pub enum Command {
+enum Command {
     Members(members::Members),
     Join(join::Join),
     Leave(join::Leave),
@@ -47,14 +43,7 @@ pub enum Command {
 impl Serf {
     /// Runs the command.
     pub async fn run(self, target: &Target) -> Result<(), Failure> {
-        self.command.run(target).await
-    }
-}
-
-impl Command {
-    /// Runs the command.
-    pub async fn run(self, target: &Target) -> Result<(), Failure> {
-        match self {
+        match self.command {
             Command::Members(command) => command.run(target).await,
             Command::Join(command) => command.run(target).await,
             Command::Leave(command) => command.run(target).await,
@@ -68,9 +57,4 @@ impl Command {
             Command::Monitor(command) => command.run(target).await,
         }
     }
-}
-
-/// Hides the same commands where they stand directly below `regrow`, for scripts that name them so.
-pub fn hide_old_names(regrow: clap::Command) -> clap::Command {
-    regrow.mut_subcommands(|one| if Command::has_subcommand(one.get_name()) { one.hide(true) } else { one })
 }

@@ -8,14 +8,14 @@ use regrow_client::target::Target;
 ///   regrow serf monitor --level debug
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
-pub struct Monitor {
+pub(super) struct Monitor {
     /// Lowest level to show: error, warn, info, debug or trace
     #[arg(long, value_name = "LEVEL", default_value = "info", value_parser = ["error", "warn", "info", "debug", "trace"])]
     level: String,
 }
 
 impl Monitor {
-    pub async fn run(self, target: &Target) -> Result<(), Failure> {
+    pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
         let path = format!("/api/gossip/monitor?level={}", self.level);
         let client = target.client()?;
         tokio::select! {

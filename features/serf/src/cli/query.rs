@@ -14,7 +14,7 @@ use std::time::Duration;
 ///   regrow serf query --node web-1 --tag role=web --timeout 2s uptime
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
-pub struct Query {
+pub(super) struct Query {
     /// Name of the query
     #[arg(value_name = "NAME")]
     name: String,
@@ -42,7 +42,7 @@ pub struct Query {
 }
 
 impl Query {
-    pub async fn run(self, target: &Target) -> Result<(), Failure> {
+    pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
         let mut tags = BTreeMap::new();
         for tag in &self.tag {
             let (name, regex) =
@@ -89,14 +89,14 @@ fn told(line: &str) -> Result<Told, Failure> {
 ///   regrow serf reachability --timeout 10s
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
-pub struct Reachability {
+pub(super) struct Reachability {
     /// How long to wait for acknowledgements. Default: as for `regrow serf query`
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
     timeout: Option<Duration>,
 }
 
 impl Reachability {
-    pub async fn run(self, target: &Target) -> Result<(), Failure> {
+    pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
         let client = target.client()?;
         let members: Vec<MemberLine> = client.get("/api/members").await?;
         let living = members.into_iter().filter(|member| matches!(member.status.as_str(), "alive" | "suspect"));

@@ -13,7 +13,7 @@ use regrow_client::target::Target;
 ///   regrow serf rtt web-1 web-2
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
-pub struct Rtt {
+pub(super) struct Rtt {
     /// A member
     #[arg(value_name = "NAME")]
     one: String,
@@ -23,7 +23,7 @@ pub struct Rtt {
 }
 
 impl Rtt {
-    pub async fn run(self, target: &Target) -> Result<(), Failure> {
+    pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
         let path = match &self.other {
             Some(other) => format!("/api/gossip/rtt?from={}&to={}", escaped(&self.one), escaped(other)),
             None => format!("/api/gossip/rtt?to={}", escaped(&self.one)),

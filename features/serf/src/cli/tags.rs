@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 ///   regrow serf tags --delete zone
 #[derive(Args)]
 #[command(verbatim_doc_comment, arg_required_else_help = true)]
-pub struct Tags {
+pub(super) struct Tags {
     /// Set this tag; can be repeated
     #[arg(long, value_name = "NAME=VALUE")]
     set: Vec<String>,
@@ -25,7 +25,7 @@ pub struct Tags {
 }
 
 impl Tags {
-    pub async fn run(self, target: &Target) -> Result<(), Failure> {
+    pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
         let mut set = BTreeMap::new();
         for tag in &self.set {
             let (name, value) =

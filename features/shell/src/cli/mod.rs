@@ -74,8 +74,8 @@ impl Shell {
         self.group.is_none() && self.instance.is_none()
     }
 
-    /// Reads the names as those of an app. `is_binding`: a group outside the app is refused.
-    pub fn limit_to(&mut self, app: &DeployDetails, is_binding: bool) -> Result<(), Failure> {
+    /// Reads the names as those of an app. A group outside the app is refused.
+    pub fn limit_to(&mut self, app: &DeployDetails) -> Result<(), Failure> {
         let groups: Vec<&Name> =
             app.objects.iter().filter(|object| object.kind == Kind::Group).map(|object| &object.name).collect();
         if self.needs_app() {
@@ -84,16 +84,12 @@ impl Shell {
             self.group = app.find(Kind::Group, "web").or(only).cloned();
         }
         for group in self.group.iter_mut().chain(self.instance.as_mut().map(|id| &mut id.group)) {
-            match app.find(Kind::Group, group.as_str()) {
-                Some(full) => *group = full.clone(),
-                None if is_binding => {
-                    let known = groups.iter().map(|name| app.prefix().short(name).to_owned()).collect();
-                    let error =
-                        DeployError::NoGroup { app: app.status.shown_name().clone(), name: group.clone(), known };
-                    return Err(Failure::usage(error));
-                }
-                None => {}
-            }
+            let Some(full) = app.find(Kind::Group, group.as_str()) else {
+                let known = groups.iter().map(|name| app.prefix().short(name).to_owned()).collect();
+                let error = DeployError::NoGroup { app: app.status.shown_name().clone(), name: group.clone(), known };
+                return Err(Failure::usage(error));
+            };
+            *group = full.clone();
         }
         Ok(())
     }

@@ -21,7 +21,6 @@ impl<'a> Deploy<'a> {
             let new = change.applied_to(old.clone());
             variables::replace(&mut release, &old, &new, &spared);
             release.settings.variables = Some(new);
-            release.file_variables = None;
         }
         domains::check_removal(current, &change.removed_domains)?;
         domains::remove(&mut release, &change.removed_domains);

@@ -5,7 +5,6 @@
 
 use super::deploy::Deploy;
 use regrow_model::app::{ArchivedCommit, Commit, DeployState};
-use regrow_model::feature::Feature;
 use regrow_model::key::{Change, Record};
 use regrow_model::{Digest, Key};
 use std::collections::BTreeMap;
@@ -17,8 +16,6 @@ impl<'a> Deploy<'a> {
     /// All commits of the history, the oldest first.
     pub fn history(self) -> impl DoubleEndedIterator<Item = &'a Commit> {
         let mut older: Vec<&ArchivedCommit> = self.archived().map(|(_, archived)| archived).collect();
-        // A leader of release 0.2.0 does not know the archive, and can queue one of its commits again.
-        older.retain(|archived| self.state.commit(&archived.commit.info.id).is_none());
         older.sort_by_key(|archived| archived.number);
         older.into_iter().map(|archived| &archived.commit).chain(&self.state.commits)
     }
@@ -35,8 +32,7 @@ impl<'a> Deploy<'a> {
 
 /// Takes the older commits out of a whole state, and returns the changes of their records.
 pub(super) fn split_off(deploy: Deploy<'_>, state: &mut DeployState) -> Vec<Change> {
-    let is_supported = deploy.view.nodes.values().all(|node| Feature::CommitArchive.is_known_to(node));
-    let count = if is_supported { settled_count(state) } else { 0 };
+    let count = settled_count(state);
     let mut stored: BTreeMap<Digest, &ArchivedCommit> = deploy.archived().collect();
     let mut changes = Vec::new();
     let mut number = 0;

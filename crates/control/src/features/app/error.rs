@@ -4,7 +4,7 @@ use crate::features::database::DatabaseError;
 use crate::features::network::NetworkError;
 use crate::features::route::RouteError;
 use crate::features::secret::SecretError;
-use regrow_model::app::{CommitId, Edition, Verdict};
+use regrow_model::app::{CommitId, Verdict};
 use regrow_model::limits::{RELEASE_BYTES_MAX, RELEASES_KEPT};
 use regrow_model::{Domain, Name, Ref};
 
@@ -18,7 +18,7 @@ pub enum DeployError {
     NoCommit { deploy: Name, digits: String },
     #[error("deploy {0} has no earlier healthy commit to go back to")]
     NoEarlierCommit(Name),
-    #[error("the rollback would orphan data; if that is intended, run `regrow deploy back` with --orphan-data{0}")]
+    #[error("the rollback would orphan data; if that is intended, run `regrow rollback` with --orphan-data{0}")]
     OrphansData(crate::features::data::Unconfirmed),
     #[error(
         "cannot go back to commit {commit} ({}): it is not one of the last {RELEASES_KEPT} healthy releases; revert the change and deploy again",
@@ -29,9 +29,9 @@ pub enum DeployError {
         "deploy {0} comes from git, by the section `deploy` of the cluster's spec; push a commit, or change that spec"
     )]
     FromGit(Name),
-    #[error("deploy {0} comes from a folder; run `regrow deploy` there, or remove it with `regrow deploy rm {0}`")]
+    #[error("deploy {0} comes from a folder; run `regrow deploy` there, or remove it with `regrow app rm {0}`")]
     FromFolder(Name),
-    #[error("deploy {0} is another app, or a copy of another one; choose another name, or run `regrow deploy rm {0}`")]
+    #[error("deploy {0} is another app, or a copy of another one; choose another name, or run `regrow app rm {0}`")]
     OtherApp(Name),
     #[error(
         "deploy {deploy} is a preview; it goes when its branch is deleted, or no longer matches `previews` of {parent}"
@@ -53,8 +53,8 @@ pub enum DeployError {
     StillNeeded(Box<DeployError>),
     #[error("the secret `{secret}` belongs to deploy/{deploy}; choose another name for this app or copy")]
     ForeignSecret { secret: Name, deploy: Name },
-    #[error("the app {app} has edition {has}, and cannot return to an earlier one: its names would change")]
-    EarlierEdition { app: Name, has: Edition },
+    #[error(transparent)]
+    Upgrade(#[from] regrow_model::format::UnfinishedUpgrade),
     #[error("the app {app} has no group `{name}`; it has {}", if known.is_empty() { "none".to_owned() } else { known.join(", ") })]
     NoGroup { app: Name, name: Name, known: Vec<String> },
     #[error(

@@ -90,7 +90,7 @@ impl<'a> Deploy<'a> {
         }
     }
 
-    /// Where `regrow deploy back` leads. Without `digits`: the last healthy commit before the one that runs.
+    /// Where `regrow rollback` leads. Without `digits`: the last healthy commit before the one that runs.
     ///
     /// Errors: `NoCommit`, `NoEarlierCommit`, `NotKept`.
     pub fn back_to(self, digits: Option<&str>) -> Result<Current, DeployError> {

@@ -2,10 +2,10 @@
 
 use super::deploy::Deploy;
 use super::error::DeployError;
-use crate::apply::edition;
 use crate::features::{data, database};
-use regrow_model::app::{App, AppSettings, Edition, KeptNames, Privileges, Release, SettingsChange, Source, Variables};
-use regrow_model::{Domain, Name, desired};
+use regrow_model::app::{App, AppSettings, KeptNames, Privileges, SandboxChoice, SettingsChange, Variables, owner};
+use regrow_model::{Domain, Kind, Name, View, desired, format, spec};
+use std::collections::BTreeSet;
 
 /// All that a release is made from, apart from files.
 #[derive(Clone, Debug)]
@@ -22,27 +22,14 @@ pub struct ReleaseInputs {
     pub default_domain: Option<Domain>,
     /// For a preview with limits, the privileges that its release may use.
     pub preview_privileges: Option<Privileges>,
-    /// The edition that the app or its data has. An earlier one would mean other names.
-    edition_min: Edition,
-    kept_names: KeptNames,
+    /// No agent is root, so no node can make a sandbox.
+    pub is_rootless: bool,
 }
 
-impl ReleaseInputs {
-    /// Resolves an edition that a flag or a spec asks for into the settings.
-    ///
-    /// Errors: `EarlierEdition`.
-    pub fn choose_edition(&mut self, asked: Option<Edition>) -> Result<(), DeployError> {
-        let settings = &mut self.settings;
-        if let Some(edition) = asked.filter(|edition| *edition != settings.edition) {
-            if edition < self.edition_min {
-                return Err(DeployError::EarlierEdition { app: self.app.clone(), has: self.edition_min });
-            }
-            settings.edition = edition;
-            settings.rules = edition.rules();
-        }
-        settings.kept_names = if settings.rules.local_names { self.kept_names.clone() } else { KeptNames::default() };
-        Ok(())
-    }
+/// The user of the agents, if none of them is root.
+pub fn rootless_user(view: &View) -> Option<&str> {
+    let users: Option<Vec<&str>> = view.nodes.values().map(|node| node.user.as_deref()).collect();
+    users?.first().copied()
 }
 
 impl Deploy<'_> {
@@ -57,40 +44,23 @@ impl Deploy<'_> {
         }
         let parent = self.wanted.preview_of.as_ref().and_then(|parent| App::of(self.view, parent));
         let running_parent = parent.filter(|parent| parent.state.current.is_some());
-        AppSettings::of_edition(
-            running_parent.map_or(edition::of_cluster(self.view), |parent| parent.current().settings.edition),
-        )
+        running_parent.map(|parent| parent.current().settings.for_preview()).unwrap_or_default()
     }
 
     /// The variables that the app runs with, or that its first release will get. It needs the whole view.
+    ///
+    /// The `environment` of a deploy from git counts as part of its spec.
     pub fn current_variables(self) -> Variables {
-        self.current().file_variables.clone().unwrap_or_else(|| self.variables(&self.settings()))
-    }
-
-    /// The app's variables in one of its releases.
-    pub fn variables_in(self, release: &Release) -> Variables {
-        release.file_variables.clone().unwrap_or_else(|| self.variables(&release.settings))
-    }
-
-    /// The variables of a new release with these settings. The `environment` of a deploy from git counts as part of its spec.
-    fn variables(self, settings: &AppSettings) -> Variables {
-        match (&settings.variables, self.wanted.source) {
-            (Some(variables), _) => variables.clone(),
-            (None, Source::Upload) => self.wanted.spec.environment.clone(),
-            (None, Source::Git) => Variables::new(),
-        }
+        self.settings().variables.unwrap_or_default()
     }
 
     /// The inputs of the next release. It needs the whole view.
     ///
-    /// Errors: `EarlierEdition`, `Database`.
+    /// Errors: `Upgrade`, `Database`.
     pub fn inputs(self, change: Option<&SettingsChange>) -> Result<ReleaseInputs, DeployError> {
-        let (edition_min, kept_names) = match self.state.current {
-            None if let Some(removed) = data::removed_app(self.view, self.name) => {
-                (removed.settings.edition, removed.settings.kept_names.clone())
-            }
-            _ => (self.current().settings.edition, self.current().kept_names()),
-        };
+        format::require_current(self.view)?;
+        // The only root agent can be down for a moment.
+        let has_used_root = self.current().has_sandbox() || !self.current().settings.databases.is_empty();
         let mut inputs = ReleaseInputs {
             cluster: self.view.cluster.as_ref().map(|cluster| cluster.name.clone()),
             app: self.name.clone(),
@@ -98,35 +68,60 @@ impl Deploy<'_> {
             settings: self.settings(),
             default_domain: super::domains::default_of(self),
             preview_privileges: self.preview_privileges(),
-            edition_min,
-            kept_names,
+            is_rootless: rootless_user(self.view).is_some() && !has_used_root,
         };
-        inputs.choose_edition(change.and_then(|change| change.edition))?;
+        if self.state.current.is_none()
+            && let Some(removed) = data::removed_app(self.view, self.name)
+        {
+            inputs.settings.kept_names = removed.settings.kept_names.clone();
+        }
+        if self.wanted.spec.adopt {
+            keep_names_applied_by_hand(self, &mut inputs.settings.kept_names);
+        }
         database::inherit(*self, &mut inputs.settings.databases)?;
         if let Some(change) = change {
-            self.change_settings(&mut inputs.settings, change);
+            change_settings(&mut inputs.settings, change);
             for (name, change) in &change.databases {
                 database::change(*self, &mut inputs.settings.databases, name, change)?;
             }
         }
         Ok(inputs)
     }
+}
 
-    fn change_settings(self, settings: &mut AppSettings, change: &SettingsChange) {
-        if change.resets_variables {
-            settings.variables = None;
-        }
-        if !change.variables.is_empty() {
-            settings.variables = Some(change.applied_to(self.variables(settings)));
-        }
-        if !change.secrets.is_empty() {
-            settings.secrets = change.secrets.clone();
-        }
-        settings.domains.retain(|domain| !change.removed_domains.contains(domain));
-        for domain in &change.added_domains {
-            if !settings.domains.contains(domain) {
-                settings.domains.push(domain.clone());
-            }
+/// An object that a commit takes over must keep its name and its volumes. A name that the app uses as a local one stays local.
+fn keep_names_applied_by_hand(deploy: Deploy<'_>, kept: &mut KeptNames) {
+    let view = deploy.view;
+    let mut own_names = BTreeSet::from_iter(deploy.objects().map(|object| object.name.to_string()));
+    own_names.extend(deploy.current().groups().flat_map(|(_, group)| names_in_docker(group)));
+    let is_free = |name: &String| !own_names.contains(&format!("{}-{name}", deploy.name));
+    for object in view.defined().filter(|object| owner(view, object).is_none()) {
+        kept.objects.extend(Some(object.name.to_string()).filter(is_free));
+        let Some(group) = view.groups.get(&object.name).filter(|_| object.kind == Kind::Group) else { continue };
+        kept.in_docker.extend(names_in_docker(&group.spec).filter(is_free));
+    }
+}
+
+fn names_in_docker(group: &spec::Group) -> impl Iterator<Item = String> {
+    let volumes = group.volumes.iter().filter(|volume| !volume.is_path()).map(|volume| &volume.source);
+    volumes.chain(&group.networks).cloned()
+}
+
+fn change_settings(settings: &mut AppSettings, change: &SettingsChange) {
+    if let Some(is_wanted) = change.sandbox {
+        settings.sandbox = SandboxChoice::of(is_wanted);
+        settings.builds_locally &= !is_wanted;
+    }
+    if !change.variables.is_empty() {
+        settings.variables = Some(change.applied_to(settings.variables.take().unwrap_or_default()));
+    }
+    if !change.secrets.is_empty() {
+        settings.secrets = change.secrets.clone();
+    }
+    settings.domains.retain(|domain| !change.removed_domains.contains(domain));
+    for domain in &change.added_domains {
+        if !settings.domains.contains(domain) {
+            settings.domains.push(domain.clone());
         }
     }
 }

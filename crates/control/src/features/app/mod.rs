@@ -46,7 +46,7 @@ pub use deploy::Deploy;
 pub use error::{DeployError, Reason, ReleaseError};
 pub use health::Health;
 pub use history::{Fetched, next_to_build};
-pub use inputs::ReleaseInputs;
+pub use inputs::{ReleaseInputs, rootless_user};
 pub use operation::Operation;
 pub(crate) use operation::scale_group;
 pub use previews::is_of_preview;

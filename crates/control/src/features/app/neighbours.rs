@@ -13,19 +13,11 @@ use regrow_model::{Definition, InstanceId, Kind, Name, Ref, desired};
 use std::collections::BTreeSet;
 
 impl Deploy<'_> {
-    /// Refuses to set a secret whose name another app has derived too: the variable `KEY` of the app `shop-api`, and that
-    /// of the service `api` of the app `shop`, both become `shop-api-key`.
-    ///
-    /// Errors: `ForeignSecret`.
-    pub fn check_new_secrets(self, secrets: &[Name]) -> Result<(), DeployError> {
-        self.check_secrets(secrets.iter().cloned().collect(), |_| true)
-    }
-
     /// Refuses a copy whose prefix leads to the secrets of another stage, as `--as shop` does beside the app `shop`.
     pub(super) fn check_secrets_of_copy(self, release: &Release) -> Result<(), DeployError> {
         let Some(stage) = self.wanted.stage() else { return Ok(()) };
         let named_in_full = self.wanted.spec.environment_secrets().collect();
-        self.check_secrets(&secrets_of(release) - &named_in_full, |other| other.wanted.stage() != Some(stage))
+        self.check_secrets(&(&secrets_of(release) - &named_in_full), stage)
     }
 
     /// Refuses a release that names the value of another app's variable.
@@ -42,9 +34,6 @@ impl Deploy<'_> {
     /// Refuses a new volume whose full name another app has derived too: `api-data` of the app `shop`, and `data` of the
     /// app `shop-api`.
     pub(super) fn check_volumes(self, release: &Release) -> Result<(), DeployError> {
-        if !release.settings.rules.local_names {
-            return Ok(());
-        }
         for volume in &self.local_volumes(release) - &self.local_volumes(self.current()) {
             let mut others = Deploy::all(self.view).filter(|other| other.name != self.name);
             if let Some(other) = others.find(|other| other.local_volumes(other.applied()).contains(volume)) {
@@ -130,17 +119,14 @@ impl Deploy<'_> {
     }
 
     /// A secret that the current release uses already is shared on purpose.
-    fn check_secrets(
-        self,
-        secrets: BTreeSet<Name>,
-        is_foreign: impl Fn(Deploy<'_>) -> bool,
-    ) -> Result<(), DeployError> {
-        for secret in &secrets - &secrets_of(self.current()) {
+    fn check_secrets(self, secrets: &BTreeSet<Name>, stage: &str) -> Result<(), DeployError> {
+        for secret in secrets - &secrets_of(self.current()) {
             let has_derived = |other: &Deploy<'_>| {
                 secret.as_str().starts_with(&format!("{}-", other.name))
                     && secrets_of(other.applied()).contains(&secret)
             };
-            let mut others = Deploy::all(self.view).filter(|other| other.name != self.name && is_foreign(*other));
+            let mut others =
+                Deploy::all(self.view).filter(|other| other.name != self.name && other.wanted.stage() != Some(stage));
             if let Some(other) = others.find(has_derived) {
                 return Err(DeployError::ForeignSecret { secret, deploy: other.name.clone() });
             }

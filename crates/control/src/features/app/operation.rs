@@ -8,7 +8,6 @@ use crate::apply::{self, OrderError};
 use crate::features::{data, secret};
 use regrow_model::app::{App, CommitInfo, Source};
 use regrow_model::event::EventKind;
-use regrow_model::feature::Feature;
 use regrow_model::limits::COMMITS_QUEUED_MAX;
 use regrow_model::secret::SealedValue;
 use regrow_model::{CauseId, Kind, Name, Recorded, Ref, Time, View};
@@ -31,7 +30,6 @@ impl Operation {
     /// The transaction that carries it out.
     pub fn work_out(&self, view: &View, name: &Name, cause: &CauseId, now: Time) -> Result<Recorded, OrderError> {
         let deploy = Deploy::of(view, name)?;
-        apply::require(view, Feature::AppSettings)?;
         let mut edit = Edit::new(deploy, cause.clone(), now);
         match self {
             Operation::Amend(info, values) => {
@@ -46,7 +44,7 @@ impl Operation {
     }
 }
 
-/// `regrow group scale`, which an app may keep like `regrow scale`.
+/// `regrow group scale`, which an app keeps like `regrow scale`.
 pub(crate) fn scale_group(
     view: &View,
     group: &Name,
@@ -56,8 +54,7 @@ pub(crate) fn scale_group(
 ) -> Result<Recorded, OrderError> {
     let recorded = apply::scale(view, group, size, cause)?;
     let app = App::owning(view, &Ref::new(Kind::Group, group));
-    let keeps = |app: &App<'_>| app.current().settings.rules.keeps_scaling || app.state.sizes.contains_key(group);
-    let Some(app) = app.filter(keeps) else { return Ok(recorded) };
+    let Some(app) = app else { return Ok(recorded) };
     let mut edit = Edit::new(Deploy(app), cause.clone(), now);
     edit.add(recorded);
     edit.state.sizes.insert(group.clone(), size);

@@ -13,7 +13,7 @@ use regrow_model::key::{Change, Record};
 use regrow_model::{CauseId, Digest, Name, Recorded, Time, View};
 use std::collections::BTreeMap;
 
-const CANCELLED: &str = "cancelled by `regrow deploy back`";
+const CANCELLED: &str = "cancelled by `regrow rollback`";
 
 /// A change of a deploy's state. A result that was computed from an older state changes nothing.
 #[derive(Clone, Debug, PartialEq)]
@@ -160,6 +160,7 @@ fn check_data(deploy: Deploy<'_>, digits: Option<&str>, now: Time) -> Result<(),
 }
 
 fn back(edit: &mut Edit<'_>, digits: Option<&str>) -> Result<(), DeployError> {
+    regrow_model::format::require_current(edit.deploy.view)?;
     let target = edit.deploy.back_to(digits)?;
     edit.event(EventKind::DeployAsked, &format!("the way back to {} was requested", edit.deploy.title(&target.commit)));
     if let Some(rollout) = &edit.deploy.state.rollout {

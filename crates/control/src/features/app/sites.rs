@@ -44,7 +44,7 @@ impl Deploy<'_> {
     /// The requests to send before a release is rolled out.
     pub fn baselines(self, next: &Release) -> Vec<Baseline> {
         let services = next.objects.keys().filter(|object| object.kind == Kind::Service).map(|object| &object.name);
-        let unchecked = services.filter(|service| next.settings.rules.start_checks && checks_only_port(next, service));
+        let unchecked = services.filter(|service| checks_only_port(next, service));
         unchecked.filter_map(|service| self.baseline(next, service)).collect()
     }
 

@@ -8,9 +8,11 @@ use crate::apply::difference::Difference;
 use crate::features::canary::CanaryStatus;
 use crate::features::database::{DatabaseInstallation, DatabaseStatus};
 use regrow_model::app::App;
-use regrow_model::app::{Commit, CommitId, Edition, Fingerprint, Phase, Prefix, Project, Rollout, Source, Verdict};
+use regrow_model::app::{
+    Commit, CommitId, Fingerprint, Phase, Prefix, Project, Rollout, SandboxChoice, Source, Verdict,
+};
 use regrow_model::database::archive_group;
-use regrow_model::{Domain, InstanceId, Kind, Name, Ref, Revision, Time};
+use regrow_model::{Domain, InstanceId, Kind, Name, Ref, Revision, Time, format};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -65,9 +67,9 @@ pub struct DeployDetails {
     pub status: DeployStatus,
     /// The store's revision that this is of.
     pub revision: Revision,
-    /// Its edition.
+    /// Whether it runs in a sandbox, unless its spec says so.
     #[serde(default)]
-    pub edition: Edition,
+    pub sandbox: SandboxChoice,
     /// Its name as a copy.
     #[serde(default, rename = "as", skip_serializing_if = "Option::is_none")]
     pub copy: Option<Name>,
@@ -212,7 +214,7 @@ impl<'a> Deploy<'a> {
         DeployDetails {
             status: self.status(now),
             revision: self.view.revision,
-            edition: self.settings().edition,
+            sandbox: self.settings().sandbox,
             copy: self.wanted.spec.copy.clone(),
             fingerprint: self.state.project.as_ref().map(Project::fingerprint),
             release: self.state.current.as_ref().map(|current| current.commit.clone()),
@@ -283,12 +285,25 @@ impl<'a> Deploy<'a> {
         self.state.commit(self.state.head.as_ref()?).filter(|head| head.verdict.is_bad())
     }
 
+    /// For an app that runs without a sandbox although nobody has chosen that, the way to choose.
+    pub fn sandbox_advice(self) -> Option<&'static str> {
+        let release = self.current();
+        let is_exposed = release.own_groups().any(|(_, group)| group.app_sandbox.is_none());
+        let advice = match self.wanted.source {
+            Source::Upload => "`regrow deploy --sandbox` gives it one, and `--sandbox=false` keeps it so",
+            Source::Git => "`sandbox: true` in its spec gives it one, and `sandbox: false` keeps it so",
+        };
+        (is_exposed && release.settings.sandbox == SandboxChoice::Undecided).then_some(advice)
+    }
+
     fn notes(self, now: Time) -> Vec<String> {
         let App { name, state, .. } = *self;
         let mut notes = Vec::from_iter(state.rollout.as_ref().map(|rollout| self.activity(rollout, now)));
-        notes.extend(
-            history::next_to_build(state).filter(|_| self.wanted.spec.build).map(|id| format!("building {id}")),
-        );
+        match (history::next_to_build(state), format::require_current(self.view)) {
+            (Some(_), Err(_)) => notes.push("it waits for the end of the upgrade; see `regrow doctor`".to_owned()),
+            (Some(id), Ok(())) if self.wanted.spec.build => notes.push(format!("building {id}")),
+            _ => {}
+        }
         if let Some(DatabaseInstallation { group, step }) = self.installation() {
             notes.push(format!("installing the programs of the database {group}: {step}"));
         }
@@ -311,6 +326,10 @@ impl<'a> Deploy<'a> {
                 if state.sizes.contains_key(&group.name) { "`regrow scale` starts it" } else { "a commit changes it" };
             format!("{group} was stopped by hand, and stays so until {end}")
         }));
+        match super::rootless_user(self.view) {
+            Some(user) => notes.push(format!("it runs as the user {user}; a sandbox needs an agent that is root")),
+            None => notes.extend(self.sandbox_advice().map(|advice| format!("it runs without a sandbox; {advice}"))),
+        }
         notes.extend(
             self.checkouts()
                 .find_map(|(node, checkout)| Some(format!("node/{node}: {}", checkout.errors.values().next()?))),

@@ -5,14 +5,12 @@ use super::edit::Edit;
 use super::error::DeployError;
 use super::history::{self, Fetched};
 use super::settings;
-use crate::apply::{self, OrderError};
+use crate::apply::OrderError;
 use crate::features::{data, secret};
 use regrow_model::app::{App, CommitInfo, DeployState, Project, Source};
 use regrow_model::event::EventKind;
-use regrow_model::feature::Feature;
 use regrow_model::key::{Change, Record};
 use regrow_model::secret::SealedValue;
-use regrow_model::spec::EnvironmentValue;
 use regrow_model::{CauseId, Domain, Name, Recorded, Time, View, desired};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -42,9 +40,7 @@ pub struct UploadSettings {
     pub copy: Option<Name>,
     /// The domain of the copy.
     pub domain: Vec<Domain>,
-    /// The variables of an environment file.
-    pub environment: Option<BTreeMap<String, EnvironmentValue>>,
-    /// For a Compose file, the name of that file instead.
+    /// For a Compose file, the name of its `--env-file`.
     pub env_file: Option<String>,
 }
 
@@ -60,7 +56,6 @@ impl UploadSettings {
         if self.copy.is_some() && !self.domain.is_empty() {
             spec.domain.clone_from(&self.domain);
         }
-        spec.environment = self.environment.clone().unwrap_or(spec.environment);
         let new = desired::Deploy { spec, env_file: self.env_file.clone().or(old.env_file.clone()), ..old.clone() };
         if new == *old { new } else { desired::Deploy { cause: cause.clone(), ..new } }
     }
@@ -100,9 +95,7 @@ impl Deploy<'_> {
 impl Upload {
     /// The transaction that queues it.
     pub fn work_out(&self, view: &View, name: &Name, cause: &CauseId, now: Time) -> Result<Recorded, OrderError> {
-        if self.info.change.is_some() {
-            apply::require(view, Feature::AppSettings)?;
-        }
+        regrow_model::format::require_current(view)?;
         Deploy::for_upload(view, name, &self.folder, &self.settings, cause, |deploy| {
             let mut edit = Edit::new(deploy, cause.clone(), now);
             if view.deploys.get(name).is_none_or(|old| **old != *deploy.wanted) {

@@ -81,7 +81,7 @@ pub(super) fn reaches(release: &Release, object: &Ref, variable: &str) -> bool {
     release.other_variables.get(object).is_none_or(|given| given.get(variable) == of_app)
 }
 
-/// The opposite of [`give`]. Values are compared, because a release of 0.2.0 does not say which variables its spec sets.
+/// The opposite of [`give`]. Values are compared, because a release does not always say which variables its spec sets.
 fn take(definition: &mut Definition, given: &Variables) {
     if let Definition::Group { spec, .. } = definition {
         spec.environment.retain(|name, value| given.get(name) != Some(value));

@@ -24,7 +24,7 @@ fn world(nodes: usize, mut backup: Value) -> World {
 
 fn host_store(world: &mut World, node: &str) {
     let record = observed::Node { hosts_store: true, ..observed::Node::clone(&world.view.nodes[&name(node)]) };
-    world.put(Record::Node(name(node), record));
+    world.put(Record::Node(name(node), Box::new(record)));
 }
 
 fn attempt(world: &mut World, node: &str, at: Time, result: Result<(), &str>) {
@@ -81,7 +81,7 @@ fn the_next_backup_follows_the_record() {
     for (restart, expect) in [(30 * MINUTE, 3_660), (90 * MINUTE, 5_410)] {
         let since = Time(1_000_000).after(restart);
         let record = observed::Node { since, ..observed::Node::clone(&world.view.nodes[&name("n2")]) };
-        world.put(Record::Node(name("n2"), record));
+        world.put(Record::Node(name("n2"), Box::new(record)));
         assert_eq!(due_after(&world, "n2"), Some(Duration::from_secs(expect)), "restarted after {restart:?}");
     }
     assert_eq!(due_after(&World::new(), "n1"), None, "the spec orders no backups");

@@ -8,8 +8,6 @@ use crate::world::{Fate, World, id, name};
 use regrow_model::data::{DataKind, Dataset, ExpectedData, FileSystem, Marker};
 use regrow_model::desired::NodeGoal;
 use regrow_model::event::EventKind;
-use regrow_model::feature::Feature;
-use regrow_model::key::Record;
 use regrow_model::{Action, Digest, Revision, Time};
 use serde_json::json;
 use std::assert_matches;
@@ -112,11 +110,6 @@ fn apply(world: &mut World, groups: &str, orphan_data: bool) -> Result<Vec<DataR
 fn running(groups: &str) -> World {
     let mut world = World::new();
     world.nodes(3);
-    for (node, record) in world.view.nodes.clone() {
-        let version = env!("CARGO_PKG_VERSION").to_owned();
-        let upgraded = observed::Node { version, features: Feature::known(), ..observed::Node::clone(&record) };
-        world.put(Record::Node(node, upgraded));
-    }
     ["n1", "n3"].iter().for_each(|node| world.node_goal(node, Some(NodeGoal::Drain)));
     apply(&mut world, groups, false).expect("it is new");
     world.pass(MINUTE);

@@ -76,7 +76,7 @@ fn on_new_machines(world: &mut World, location: &BackupLocation) {
     world.commit(Recorded { changes, events: Vec::new() });
     assert!(world.view.nodes.is_empty() && world.view.assignments.is_empty());
     for (node, record) in nodes {
-        world.put(regrow_model::key::Record::Node(node, (*record).clone()));
+        world.put(regrow_model::key::Record::Node(node, Box::new((*record).clone())));
     }
     world.pass(MINUTE);
 }

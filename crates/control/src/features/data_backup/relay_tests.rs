@@ -13,7 +13,7 @@ fn with_worker() -> World {
     let mut world = running(3, "backups: {to: /nas, keep: {last: 2, hourly: 0, daily: 0, monthly: 0}}", DB);
     let node = home(&world, "db-0");
     let record = observed::Node { worker: true, ..(*world.view.nodes[&node]).clone() };
-    world.put(Record::Node(node, record));
+    world.put(Record::Node(node, Box::new(record)));
     world
 }
 

@@ -84,7 +84,7 @@ fn request_for_slots(view: &View, step: BackupStep, selection: &Selection) -> Re
     if slots.is_empty() {
         return Err(selection.without_slots(view));
     }
-    // Without regular backups, as in edition 1, a user can still ask for one.
+    // Without regular backups, a user can still ask for one.
     if slots.iter().any(|slot| slot.is_backed_up) {
         slots.retain(|slot| slot.is_backed_up);
     }

@@ -250,17 +250,9 @@ fn of(view: &View, id: &InstanceId, data: &Data) -> Option<DataSlot> {
         app: app.map(|app| app.name.clone()),
         node: data.node.clone(),
         since: data.since,
-        is_backed_up: !is_preview && is_wanted.unwrap_or_else(|| is_backed_up_by_default(view, app)),
+        is_backed_up: !is_preview && is_wanted.unwrap_or_else(|| section(view).is_none_or(|settings| settings.enabled)),
         sources: sources.collect(),
     })
-}
-
-fn is_backed_up_by_default(view: &View, app: Option<App<'_>>) -> bool {
-    match (section(view), app) {
-        (Some(settings), _) => settings.enabled,
-        (None, Some(app)) => app.applied().settings.rules.backups,
-        (None, None) => view.edition.as_ref().is_some_and(|edition| edition.rules().backups),
-    }
 }
 
 fn path_in_snapshot(location: &str, app: Option<App<'_>>) -> String {

@@ -12,7 +12,6 @@ use regrow_model::backup::{
 };
 use regrow_model::desired::NodeGoal;
 use regrow_model::event::EventKind;
-use regrow_model::feature::Feature;
 use regrow_model::key::Record;
 use regrow_model::observed::{self, Phase};
 use regrow_model::{Action, Name, Standing, Time};
@@ -46,7 +45,7 @@ pub(super) fn running(nodes: usize, sections: &str, groups: &str) -> World {
     world.nodes(nodes);
     for (node, record) in world.view.nodes.clone() {
         let http = Some(format!("https://{node}:8500"));
-        world.put(Record::Node(node, observed::Node { features: Feature::known(), http, ..(*record).clone() }));
+        world.put(Record::Node(node, Box::new(observed::Node { http, ..(*record).clone() })));
     }
     apply(&mut world, sections, groups);
     world
@@ -137,15 +136,13 @@ pub(super) fn runs(world: &World, slot: &str) -> bool {
 }
 
 #[test]
-fn only_the_section_the_key_or_edition_2_turn_backups_on() {
+fn backups_are_on_unless_the_section_or_the_key_turns_them_off() {
     for (sections, key, expected) in [
-        ("", "", 0),
-        ("", "backup: true,", 1),
+        ("", "", 1),
+        ("backups: {enabled: false}", "backup: true,", 1),
         ("backups: {}", "", 1),
         ("backups: {}", "backup: false,", 0),
         ("backups: {enabled: false}", "", 0),
-        ("edition: 2", "", 1),
-        ("edition: 2\nbackups: {enabled: false}", "", 0),
     ] {
         let mut world = running(3, sections, &format!("db: {{{key} command: [v1], data: [tables]}}"));
         assert!(due(&world).is_empty(), "new data waits");
@@ -496,7 +493,7 @@ fn a_lost_node_that_returns_in_time_keeps_its_newer_data() {
     let record = observed::Node::clone(&world.view.nodes[&lost]);
     world.lose(lost.as_str());
     request(&mut world, Request::Restore(RestoreRequest { lost: true, ..of_group("db") })).expect("it starts");
-    world.put(Record::Node(lost.clone(), record));
+    world.put(Record::Node(lost.clone(), Box::new(record)));
     advance(&mut world, RestoreProgress::Fetched);
     assert_failed(&world, "responds again");
     assert_eq!(home(&world, "db-0"), lost);

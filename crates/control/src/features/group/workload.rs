@@ -6,7 +6,7 @@ use super::target::Target;
 use crate::features::network::Addresses;
 use regrow_model::container::{Container, Mount, Publish};
 use regrow_model::data::DataLocation;
-use regrow_model::process::Process;
+use regrow_model::process::{Process, UNPRIVILEGED_USER};
 use regrow_model::sandbox::Sandbox;
 use regrow_model::secret::{Placeholder, SecretVariable, SecretVersion};
 use regrow_model::spec::{LinkVariable, Provider, Volume};
@@ -88,9 +88,10 @@ fn process(group: &desired::Group, id: &InstanceId, place: &Placement, addresses
     let data: Vec<String> =
         data.iter().map(|folder| Path::new(&directory).join(folder).to_string_lossy().into_owned()).collect();
     let sandbox = sandbox(group).map(|of_app| Sandbox { user: spec.user.clone(), paths: data.clone(), ..of_app });
+    let is_unprivileged = sandbox.is_some() || spec.user.as_deref() == Some(UNPRIVILEGED_USER);
     Process {
         data,
-        binds_low_ports: sandbox.is_some() && place.port < UNPRIVILEGED_PORT_MIN,
+        binds_low_ports: is_unprivileged && place.port < UNPRIVILEGED_PORT_MIN,
         sandbox: sandbox.map(Box::new),
         command,
         directory,

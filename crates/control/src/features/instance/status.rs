@@ -4,7 +4,8 @@ use crate::features::group::slow_loop;
 use crate::features::release_files::awaited_by_instance;
 use crate::features::{image, unasked};
 use regrow_model::observed::{EndpointState, Phase};
-use regrow_model::{Entry, Handle, InstanceId, Name, Standing, Time, View, desired, observed};
+use regrow_model::process::UNPRIVILEGED_USER;
+use regrow_model::{Entry, Handle, InstanceId, Name, Standing, Time, View, Workload, desired, observed};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -85,6 +86,16 @@ pub(crate) fn instance_state(
     (healthy, state)
 }
 
+/// Nobody has chosen the unprivileged user, and a program's own error does not name it.
+fn user_hint(workload: &Workload) -> &'static str {
+    match workload {
+        Workload::Process(process) if process.user.as_deref() == Some(UNPRIVILEGED_USER) => {
+            "; it runs as `unprivileged`, unless you set `user`"
+        }
+        Workload::Process(_) | Workload::Docker(_) => "",
+    }
+}
+
 /// The observed record of the assigned incarnation.
 fn seen<'a>(
     view: &'a View,
@@ -116,7 +127,7 @@ pub(crate) fn instance(view: &View, id: &InstanceId, assignment: &desired::Assig
     let last = view.instances.get(id);
     let ended = last.filter(|last| last.phase == Phase::Exited).map(|last| match (&last.error, &last.exit) {
         (Some(error), _) => error.text.clone(),
-        (None, Some(exit)) if assignment.crashes > 0 => unasked(exit),
+        (None, Some(exit)) if assignment.crashes > 0 => unasked(exit) + user_hint(&assignment.workload),
         (None, Some(exit)) => exit.to_string(),
         (None, None) => "ended".to_owned(),
     });

@@ -339,7 +339,7 @@ fn three_nodes(spec: Value) -> View {
     for node in ["a", "b"] {
         let record = json!({"address": format!("10.0.0.{node}"), "version": "1", "since": 0});
         let record = serde_json::from_value(record).expect("a node");
-        view.put(Record::Node(name(node), record), Revision(2));
+        view.put(Record::Node(name(node), Box::new(record)), Revision(2));
     }
     let member = json!({
         "standing": "failed", "incarnation": 1, "address": "10.0.0.9:7946", "tags": {}, "agent": true, "listing": null,

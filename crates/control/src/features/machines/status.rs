@@ -40,8 +40,7 @@ pub struct MachineGroupStatus {
     pub cost: Cost,
     /// What the next hour costs if nothing changes.
     pub cost_per_hour: Cost,
-    /// Of all versions that it may still launch. Earlier releases name none.
-    #[serde(default)]
+    /// Of all versions that it may still launch.
     pub sources: BTreeSet<LaunchSource>,
 }
 

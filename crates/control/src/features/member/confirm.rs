@@ -78,7 +78,7 @@ fn step(view: &View, name: &Name, member: &Entry<Member>, doubt: &FailedShare, n
     if member.confirmed.is_none() {
         if failed && peer.is_some_and(|peer| peer.quarantined) {
             let why = format!(
-                "it fails and returns repeatedly, so it is in quarantine (`regrow force-leave {name}` removes it)"
+                "it fails and returns repeatedly, so it is in quarantine (`regrow serf force-leave {name}` removes it)"
             );
             return hold(replace(), Rule::Quarantine, why);
         }

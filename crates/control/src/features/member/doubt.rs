@@ -42,7 +42,7 @@ impl FailedShare {
         let much = f64::from(self.dead) > self.share * f64::from(self.all);
         much.then(|| {
             format!(
-                "{} of {} nodes seem to have failed at once: the cause is more likely the network (`regrow force-leave NODE` \
+                "{} of {} nodes seem to have failed at once: the cause is more likely the network (`regrow serf force-leave NODE` \
                  removes one that has really failed)",
                 self.dead, self.all
             )

@@ -4,7 +4,6 @@
 //! connection. A node that [`is_accused`] renews its lease often. So one that has the store, or still serves, keeps it.
 
 use super::FailedShare;
-use regrow_model::feature::Feature;
 use regrow_model::spec::CheckKind;
 use regrow_model::{InstanceId, Name, Revision, Standing, Time, View};
 use std::net::SocketAddr;
@@ -64,7 +63,7 @@ pub fn candidates(view: &View, judge: &Name, now: Time) -> Vec<Candidate> {
 }
 
 fn candidate(view: &View, node: &Name, verdict: Revision) -> Option<Candidate> {
-    let record = view.nodes.get(node).filter(|record| !record.away && Feature::QuickFailover.is_known_to(record))?;
+    let record = view.nodes.get(node).filter(|record| !record.away)?;
     let peer = view.local.peers.by_name.get(node);
     let is_agreed = view.is_worker(node) || peer.is_some_and(|it| it.standing == Standing::Failed && !it.quarantined);
     // The watchdog of such an instance counts on the whole lease.

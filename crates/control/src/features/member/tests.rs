@@ -5,7 +5,6 @@ use crate::features::{group, instance};
 use crate::world::{World, id, lines, name};
 use regrow_model::desired::{Goal, NodeGoal};
 use regrow_model::event::{Draft, EventKind};
-use regrow_model::feature::Feature;
 use regrow_model::key::{Change, Key, Record};
 use regrow_model::observed::{Backup, Endpoint, EndpointState, Instance, Member, Node, Phase};
 use regrow_model::process::ProcessId;
@@ -22,7 +21,7 @@ fn cluster(count: u32) -> World {
         let node = name(&format!("n{number}"));
         let record =
             Node { address: format!("10.0.0.{number}"), version: "1".into(), since: world.now, ..Node::default() };
-        world.put(Record::Node(node.clone(), record));
+        world.put(Record::Node(node.clone(), Box::new(record)));
         let cause = world.cause();
         let member = Member {
             standing: Standing::Alive,
@@ -297,7 +296,7 @@ fn one_that_is_back_has_its_key_again_and_its_endpoints_when_their_checks_pass()
     let node = Node::clone(&world.view.nodes[&name("n3")]);
     ends(&mut world, "n3");
     assert!(own(&mut world, Standing::Alive).is_empty());
-    world.put(Record::Node(name("n3"), node));
+    world.put(Record::Node(name("n3"), Box::new(node)));
     let back = own(&mut world, Standing::Alive).remove(0);
     assert_eq!(keys(&back), ["put /members/n3", "put /regrow/observed/member/n3"]);
     assert!(told(&back.events).contains("it had failed (no answer came)"), "{}", told(&back.events));
@@ -381,7 +380,7 @@ fn one_that_has_come_back_is_not_called_gone_by_those_who_have_not_heard() {
 fn an_agent_that_has_ended_in_order_costs_no_endpoint_until_its_lease_ends() {
     let mut world = cluster(3);
     let node = Node { away: true, ..Node::clone(&world.view.nodes[&name("n3")]) };
-    world.put(Record::Node(name("n3"), node));
+    world.put(Record::Node(name("n3"), Box::new(node)));
     sees(&mut world, "n3", Standing::Failed);
     let verdict = looks(&world, "n1", true).actions.remove(0);
     assert_eq!(keys(&verdict).len(), 2, "{:?}", keys(&verdict));
@@ -459,11 +458,10 @@ fn a_lease_is_revoked_only_where_nothing_speaks_against_it() {
     fn record(world: &mut World, change: fn(&mut Node)) {
         let mut node = Node::clone(&world.view.nodes[&name("n3")]);
         change(&mut node);
-        world.put(Record::Node(name("n3"), node));
+        world.put(Record::Node(name("n3"), Box::new(node)));
     }
     let probed = |judge: &str, change: fn(&mut World)| {
         let mut world = cluster(3);
-        record(&mut world, |node| node.features = Feature::known());
         sees(&mut world, "n3", Standing::Failed);
         let verdict = looks(&world, "n1", true).actions.remove(0);
         done(&mut world, &verdict);
@@ -476,7 +474,6 @@ fn a_lease_is_revoked_only_where_nothing_speaks_against_it() {
     assert_eq!(probed("n1", |it| sees(it, "n3", Standing::Alive)), "", "the judge sees it");
     assert_eq!(probed("n1", |it| sees(it, "n2", Standing::Failed)), "", "a partition");
     assert_eq!(probed("n1", |it| record(it, |node| node.away = true)), "", "its agent restarts");
-    assert_eq!(probed("n1", |it| record(it, |node| node.features.clear())), "", "an older release");
     assert_eq!(probed("n1", |it| record(it, |node| node.address = "10.0.1.3".into())), "", "nothing to probe");
     assert_eq!(probed("n1", |it| it.service("web", json!({}))), "", "it may never have listened");
     assert_eq!(probed("n1", |it| it.group("web", json!({"size": 3, "at_most_one": true}))), "");

@@ -4,9 +4,9 @@ use crate::features::route;
 use regrow_model::desired::{Assignment, Group};
 use regrow_model::link::ContainerAddress;
 use regrow_model::sandbox::AppTraffic;
-use regrow_model::{Entry, InstanceId, Name, View, Workload};
+use regrow_model::{Entry, InstanceId, Name, Standing, View, Workload, format};
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
 /// It shares the records with the view, and is empty for a node without a sandbox.
 #[derive(Default)]
@@ -15,8 +15,10 @@ pub struct NodeSandboxes {
     assignments: BTreeMap<InstanceId, Entry<Assignment>>,
     groups: BTreeMap<Name, Entry<Group>>,
     commands: BTreeMap<Name, AppTraffic>,
-    /// The own addresses of the nodes. Without the private network, a worker knows only those of the control nodes.
+    /// The own addresses of the nodes.
     pub node_addresses: BTreeSet<IpAddr>,
+    /// Those are all. While a control node has the previous release, a worker may lack the other workers.
+    pub knows_all_nodes: bool,
     /// The ports at which the proxy serves routes.
     pub route_ports: BTreeSet<u16>,
 }
@@ -30,8 +32,10 @@ pub struct InstancePort<'a> {
     pub address: Option<IpAddr>,
     /// The port's number.
     pub port: u16,
-    /// Its address is neither private nor on loopback, so the node cannot tell other nodes from strangers.
-    pub is_public: bool,
+    /// Its address is neither private nor on loopback, so strangers can send to it.
+    pub is_exposed: bool,
+    /// Its group has a `host_address`, so anybody may call it.
+    pub is_published: bool,
 }
 
 impl NodeSandboxes {
@@ -42,6 +46,10 @@ impl NodeSandboxes {
             return NodeSandboxes::default();
         }
         let of_nodes = view.nodes.values().filter_map(|node| node.address.parse().ok());
+        let further = view.nodes.values().flat_map(|node| node.other_addresses.iter().copied());
+        // The record of a node ends with its agent's lease, while its proxy and its instances go on.
+        let members = view.members.values().filter(|member| member.agent && member.standing != Standing::Left);
+        let of_members = members.filter_map(|member| Some(member.address.parse::<SocketAddr>().ok()?.ip()));
         let of_tunnels = view.tunnels.values().map(|tunnel| tunnel.endpoint.ip());
         let proxy = route::settings(view);
         let of_tcp_routes = view.routes.values().filter_map(|route| route.spec.port);
@@ -49,7 +57,8 @@ impl NodeSandboxes {
             assignments: own().map(|(id, assignment)| (id.clone(), assignment.clone())).collect(),
             groups: own().filter_map(|(id, _)| Some((id.group.clone(), view.groups.get(&id.group)?.clone()))).collect(),
             commands,
-            node_addresses: of_nodes.chain(of_tunnels).collect(),
+            node_addresses: of_nodes.chain(further).chain(of_members).chain(of_tunnels).collect(),
+            knows_all_nodes: format::is_current(view),
             route_ports: of_tcp_routes.chain([proxy.http, proxy.https]).collect(),
         }
     }
@@ -83,12 +92,13 @@ impl NodeSandboxes {
 
     /// The ports of all instances of the node.
     pub fn ports(&self) -> BTreeSet<InstancePort<'_>> {
-        self.assignments.values().flat_map(|assignment| InstancePort::of(assignment)).collect()
+        let is_published = |group| self.groups.get(group).is_some_and(|group| group.spec.host_address.is_some());
+        self.assignments.iter().flat_map(|(id, it)| InstancePort::of(it, is_published(&id.group))).collect()
     }
 }
 
 impl InstancePort<'_> {
-    fn of(assignment: &Assignment) -> Vec<InstancePort<'_>> {
+    fn of(assignment: &Assignment, is_published: bool) -> Vec<InstancePort<'_>> {
         let workload = &assignment.workload;
         let mut host = &assignment.address;
         let mut ports = vec![assignment.port];
@@ -102,7 +112,7 @@ impl InstancePort<'_> {
         let app = workload.sandbox().map(|sandbox| &sandbox.app.name);
         let address = host.parse().ok().filter(|address: &IpAddr| !address.is_unspecified());
         let private_address = workload.connectivity().private_address.map(IpAddr::V4);
-        let is_public = address.is_none_or(|address| !address.is_loopback() && Some(address) != private_address);
-        ports.into_iter().map(|port| InstancePort { app, address, port, is_public }).collect()
+        let is_exposed = address.is_none_or(|address| !address.is_loopback() && Some(address) != private_address);
+        ports.into_iter().map(|port| InstancePort { app, address, port, is_exposed, is_published }).collect()
     }
 }

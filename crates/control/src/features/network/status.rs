@@ -2,7 +2,6 @@
 
 use super::settings;
 use super::tunnels::unreached;
-use regrow_model::feature::Feature;
 use regrow_model::{Name, Time, View};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -72,9 +71,6 @@ pub fn statuses(view: &View, now: Time) -> Vec<TunnelStatus> {
 }
 
 fn problem(view: &View, node: &Name, now: Time) -> Option<String> {
-    if !Feature::PrivateNetwork.is_known_to(view.nodes.get(node)?) {
-        return Some("its agent is too old for the private network; upgrade it".to_owned());
-    }
     let (state, range) = (view.tunnel_states.get(node)?, settings(view)?.range);
     state.problem.clone().or(state.peer_problem.clone()).or_else(|| match view.tunnels.get(node) {
         Some(tunnel) if tunnel.is_active || now.since(tunnel.since) < HANDSHAKE_MAX => None,

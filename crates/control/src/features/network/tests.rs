@@ -79,7 +79,7 @@ fn addresses_are_the_same_for_ever_and_on_every_node() {
     assert_eq!(link::routed_address(&id("web-0")).to_string(), "247.131.222.118");
 
     let node = observed::Node { unprivileged: true, ..observed::Node::clone(&world.view.nodes[&name("n2")]) };
-    world.put(Record::Node(name("n2"), node));
+    world.put(Record::Node(name("n2"), Box::new(node)));
     let value = Addresses::on(&world.view, &name("n2")).value(&LinkVariable::Service(name("web")));
     assert!(value.is_some_and(|it| it.starts_with("127.")));
 }

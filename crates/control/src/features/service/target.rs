@@ -2,6 +2,7 @@
 
 use crate::features::release_files::folder_of;
 use regrow_model::app::{self, App, StartChecks};
+use regrow_model::format;
 use regrow_model::observed::{Endpoint, EndpointState, Phase};
 use regrow_model::plan::CheckTarget;
 use regrow_model::spec::CheckKind;
@@ -112,14 +113,15 @@ fn start_checks(view: &View, service: &Name) -> Option<StartChecks> {
     let app = App::owning(view, &Ref::new(Kind::Service, service))?;
     let rollout = app.state.rollout.as_ref().filter(|rollout| rollout.phase != app::Phase::RollingBack);
     let release = rollout.and_then(|rollout| app.release(rollout.release)).unwrap_or(app.current());
-    // What has run since edition 1 may never have passed them, and must come back after a crash all the same.
-    if rollout.is_none() && release.settings.kept_names.objects.contains(service.as_str()) {
+    // A service from before these checks may never have passed them, and must come back after a crash all the same.
+    let may_be_older = release.settings.kept_names.objects.contains(service.as_str()) || !format::is_current(view);
+    if rollout.is_none() && may_be_older {
         return None;
     }
     let mut checks = view.services.get(service)?.spec.all_checks();
     let checks_only_port = checks.all(|check| matches!(check.kind(), CheckKind::Tcp));
     let request = rollout.and_then(|rollout| rollout.requests.get(service)).cloned();
-    (release.settings.rules.start_checks && checks_only_port).then_some(StartChecks { request })
+    checks_only_port.then_some(StartChecks { request })
 }
 
 /// The records behind an endpoint, when its checks count.

@@ -48,7 +48,7 @@ impl Bench {
     fn boot(&mut self, node: usize) {
         let etcd = vec![format!("https://10.0.0.{node}:2379")];
         let record = observed::Node { address: format!("10.0.0.{node}"), etcd, ..observed::Node::default() };
-        self.view.put(Record::Node(name(&format!("n{node}")), record), Revision(1));
+        self.view.put(Record::Node(name(&format!("n{node}")), Box::new(record)), Revision(1));
         self.view.delete(&Key::Member(name(&format!("n{node}"))));
     }
 
@@ -201,7 +201,7 @@ fn a_member_without_its_data_is_replaced() {
 fn a_member_follows_the_new_address_of_its_node() {
     let mut bench = Bench::new(3);
     let moved = observed::Node { address: "10.0.0.22".to_owned(), ..observed::Node::default() };
-    bench.view.put(Record::Node(name("n2"), moved), Revision(1));
+    bench.view.put(Record::Node(name("n2"), Box::new(moved)), Revision(1));
     bench.answers("n2", false);
     while bench.step().is_some() {}
     assert_eq!(bench.announced, ["https://10.0.0.1:2389", "https://10.0.0.22:2389", "https://10.0.0.3:2389"]);

@@ -208,7 +208,7 @@ fn take(world: &mut World, step: Step) {
             };
             // The world has no agent that would report the end of a lost node's processes.
             if !world.view.is_lost(&node(number)) {
-                world.put(Record::Node(node(number), record));
+                world.put(Record::Node(node(number), Box::new(record)));
             }
         }
         Step::Lose(number) => world.lose(node(number).as_str()),

@@ -369,7 +369,7 @@ impl Reconciler {
         self.adopted = true;
         self.plan_everything();
         let object = Ref::new(Kind::Node, &self.node);
-        let record = Record::Node(self.node.clone(), self.record.clone());
+        let record = Record::Node(self.node.clone(), Box::new(self.record.clone()));
         let planned = Planned {
             object,
             action: Action::Record { changes: vec![Change::Put(record)] },

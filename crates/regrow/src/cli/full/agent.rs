@@ -1,4 +1,3 @@
-use super::edition::FirstEdition;
 use clap::Args;
 use regrow_agent::config::Flags;
 use regrow_agent::{StopReason, has_service_manager};
@@ -28,15 +27,12 @@ use regrow_client::target::Target;
 pub(crate) struct Agent {
     #[command(flatten)]
     flags: Flags,
-    #[command(flatten)]
-    edition: FirstEdition,
 }
 
 impl Agent {
     pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
         let settings = self.flags.settle(data_folder(target.data.as_deref(), true))?;
         let runtime = crate::features::start_agent(settings).await?;
-        self.edition.choose(&runtime.agent()).await;
         let end = match runtime.run(false).await? {
             StopReason::Halted => "All instances and the agent have stopped.",
             StopReason::Removed => "This node has left the cluster. Nothing runs here any more.",

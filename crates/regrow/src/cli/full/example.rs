@@ -1,7 +1,8 @@
 use clap::Args;
 use regrow_client::exit::{Code, Failure, print, say};
-use std::fs::{DirBuilder, File};
+use std::fs::{DirBuilder, File, Permissions, set_permissions};
 use std::io::Write;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 /// The files of examples/web.
@@ -39,11 +40,16 @@ impl Example {
         }
         let cannot =
             |path: &Path, error: &std::io::Error| Failure::failed(format!("cannot write {}: {error}", path.display()));
-        DirBuilder::new().recursive(true).create(folder).map_err(|error| cannot(folder, &error))?;
+        // Its servers run as an unprivileged user, whatever the umask is.
+        let open_to_all = |path: &Path, mode| set_permissions(path, Permissions::from_mode(mode));
+        if !folder.exists() {
+            let created = DirBuilder::new().recursive(true).create(folder).and_then(|()| open_to_all(folder, 0o755));
+            created.map_err(|error| cannot(folder, &error))?;
+        }
         for (name, text) in FILES {
             let path = folder.join(name);
             let written = File::create_new(&path).and_then(|mut file| file.write_all(text.as_bytes()));
-            written.map_err(|error| cannot(&path, &error))?;
+            written.and_then(|()| open_to_all(&path, 0o644)).map_err(|error| cannot(&path, &error))?;
             print(&format!("{}\n", path.display()))?;
         }
         let missing: Vec<&str> = PROGRAMS.into_iter().filter(|program| !is_in_path(program)).collect();

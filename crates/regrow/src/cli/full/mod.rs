@@ -1,7 +1,6 @@
 //! The commands that the client lacks: those of the agent and the toolboxes.
 
 mod agent;
-mod edition;
 mod example;
 mod image;
 mod import;
@@ -18,7 +17,6 @@ use std::process::ExitCode;
 use tokio::runtime::Runtime;
 
 pub(super) use regrow_agent::is_in_use;
-pub(super) use regrow_serf::cli::hide_old_names as adjust_help;
 
 pub(super) const VERSION: &str = env!("REGROW_VERSION");
 /// The end of `regrow --help`, and of the error for an unknown command.
@@ -66,6 +64,11 @@ pub(crate) fn run_helper() -> Option<ExitCode> {
         regrow_database::manager::COMMAND => regrow_database::manager::main(words),
         _ => return None,
     })
+}
+
+/// The help fits this build as it is.
+pub(super) fn adjust_help(command: clap::Command) -> clap::Command {
+    command
 }
 
 /// The command line, with the flags that confd and Packer write with one dash in the usual form.

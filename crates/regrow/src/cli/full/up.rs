@@ -1,4 +1,3 @@
-use super::edition::FirstEdition;
 use crate::cli::replace_cluster::ReplaceCluster;
 use clap::Args;
 use regrow_agent::StopReason;
@@ -42,8 +41,6 @@ pub(crate) struct Up {
     #[command(flatten)]
     flags: Flags,
     #[command(flatten)]
-    edition: FirstEdition,
-    #[command(flatten)]
     replica: super::replica::Replica,
 }
 
@@ -58,7 +55,6 @@ impl Up {
             return Err(Failure::usage("a worker cannot apply a spec: start it with `regrow agent`"));
         }
         let runtime = crate::features::start_agent(settings).await?;
-        self.edition.choose(&runtime.agent()).await;
         let agent = runtime.agent();
         bundle.replace_cluster = match self.replace_cluster.name {
             None => {
@@ -73,7 +69,8 @@ impl Up {
             given => given,
         };
         bundle.orphan_data = self.orphan_data;
-        let resolved = bundle.resolve().map_err(|errors| Failure::usage(errors.render(&bundle.files, false)))?;
+        let mut resolved = bundle.resolve().map_err(|errors| Failure::usage(errors.render(&bundle.files, false)))?;
+        resolved.shows_no_plan = true;
         let answer = agent.command(Command::Apply(Box::new(resolved))).await.map_err(|error| match error {
             AgentError::Refused(_) => Failure::new(Code::Refused, error),
             _ => Failure::failed(error),

@@ -163,14 +163,14 @@ impl Group {
             _ => say("Nothing to do: the group already is as requested."),
         }
         let Some(wait) = wait.wait else { return Ok(()) };
-        match self.separate_app(&client).await {
+        match self.owning_app(&client).await {
             Some(app) => regrow_app::cli::until_settled(&client, &app, applied.revision, wait).await,
             None => until_healthy(target, applied.revision, wait).await,
         }
     }
 
-    /// The group's app, if its names are local. For other groups, `--wait` means the whole cluster.
-    async fn separate_app(&self, client: &Client) -> Option<Name> {
+    /// The group's app. For other groups, `--wait` means the whole cluster.
+    async fn owning_app(&self, client: &Client) -> Option<Name> {
         let name = match &self.verb {
             Verb::Scale { name, .. } | Verb::Replace { name, .. } | Verb::Promote { name, .. } => name.as_str(),
             Verb::Restart { name, .. } => name.as_str(),
@@ -178,7 +178,7 @@ impl Group {
         };
         let apps: Vec<DeployDetails> = client.get("/api/deploys").await.ok()?;
         let app = apps.into_iter().find(|app| app.names(Kind::Group).any(|group| group.as_str() == name))?;
-        app.edition.rules().local_names.then_some(app.status.name)
+        Some(app.status.name)
     }
 }
 

@@ -93,10 +93,10 @@ impl Import {
 
 /// Numbers stay as they are written: `0123` may be a PIN.
 fn yaml(text: &str) -> Result<Variables, String> {
-    let read: Result<BTreeMap<String, Option<String>>, _> = serde_saphyr::from_str(text);
+    let read: Result<Option<BTreeMap<String, Option<String>>>, _> = serde_saphyr::from_str(text);
     let line =
         |error: serde_saphyr::Error| error.location().map(|at| format!(" in line {}", at.line())).unwrap_or_default();
     let read = read
         .map_err(|error| format!("expected `name: value`{}; lists and nested maps cannot be imported", line(error)))?;
-    Ok(read.into_iter().map(|(name, value)| (name, value.unwrap_or_default())).collect())
+    Ok(read.into_iter().flatten().map(|(name, value)| (name, value.unwrap_or_default())).collect())
 }

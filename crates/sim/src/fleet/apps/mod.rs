@@ -9,10 +9,11 @@ use crate::spec_generator::name;
 use crate::timeline::BEGIN;
 use ledger::{Ledger, Program, UserChange};
 use regrow_control::features::app::{Operation, Request, Upload, UploadSettings, next_to_build};
-use regrow_control::reconcile::Command;
-use regrow_model::app::{App, CommitId, CommitInfo, Edition, Phase, SettingsChange};
+use regrow_control::reconcile::{Command, Transaction};
+use regrow_model::app::{App, CommitId, CommitInfo, Phase, SettingsChange};
+use regrow_model::key::{Change, Record};
 use regrow_model::spec::EnvironmentValue;
-use regrow_model::{Action, CauseId, Digest, InstanceId, Name};
+use regrow_model::{Action, CauseId, Digest, InstanceId, Name, format};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -39,8 +40,10 @@ impl Fleet<'_> {
     pub(super) fn through_releases(&mut self, trouble: Duration) -> Result<(), (Rule, String)> {
         self.apps = Some(Apps::default());
         self.hosts[CONTROL_NODES..].iter_mut().for_each(|host| host.uplink = Some(Default::default()));
+        self.until(BEGIN.after(Duration::from_secs(4)))?;
+        let changes = vec![Change::Put(Record::Format(format::CURRENT))];
+        self.write(Transaction { changes, ..Transaction::default() });
         self.until(BEGIN.after(Duration::from_secs(5)))?;
-        self.command(&Command::FirstEdition(Edition::Second)).expect("the cluster is new");
         APPS.into_iter().for_each(|app| self.upload(name(app)));
         self.timeline.plan(Duration::from_secs(10), Step::ChangeApp);
         self.until(BEGIN.after(trouble))?;

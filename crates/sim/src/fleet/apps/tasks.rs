@@ -37,7 +37,7 @@ fn build(deploy: Deploy<'_>, ledger: &Ledger) -> Option<Request> {
     let release = match commit.amendment() {
         Some(change) => deploy.amended(change),
         None => {
-            let inputs = deploy.inputs(None).expect("no edition is asked for");
+            let inputs = deploy.inputs(None).expect("the store has its format");
             Build::read(inputs, &files(deploy.name, ledger.code_of(&commit.id)?))
                 .expect("the spec is valid")
                 .release(deploy)

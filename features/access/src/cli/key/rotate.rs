@@ -9,7 +9,7 @@ use regrow_client::target::Target;
 /// Replace this node's certificate, or the certificate authority
 ///
 /// Running agents load new certificates within a second and keep their connections.
-/// To rotate the gossip key, use `regrow gossip keys`.
+/// To rotate the gossip key, use `regrow serf gossip keys`.
 ///
 /// To replace the authority without an interruption:
 ///   1. regrow key rotate ca             from now on, both authorities are trusted

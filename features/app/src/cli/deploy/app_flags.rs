@@ -30,7 +30,7 @@ pub(super) struct AppFlags {
     /// For a Compose file: also run the services of this profile; can be repeated. Default: COMPOSE_PROFILES, and those that run
     #[arg(long, value_name = "NAME")]
     pub(super) profile: Vec<String>,
-    /// Where the app is built: `server` or `local`. Default: `server` in edition 2
+    /// Where the app is built: `server` or `local`. Default: `server`, unless a process has no sandbox
     #[arg(long, value_name = "PLACE")]
     pub(super) build: Option<BuildPlace>,
     /// Do not install dependencies

@@ -13,7 +13,7 @@ use regrow_client::bundle::{self, DEFAULT};
 use regrow_client::exit::{Failure, say};
 use regrow_control::apply::{self, ResolveErrors, Resolved, SizeLimit};
 use regrow_model::Name;
-use regrow_model::app::{Edition, Prefix};
+use regrow_model::app::Prefix;
 use regrow_model::spec::{BuildPlace, Group, ImageBuild, ImageSource, Provider, Spec};
 use regrow_spec::SourceFile;
 use std::collections::BTreeMap;
@@ -83,7 +83,7 @@ impl<'a> AppFolder<'a> {
         self.path.strip_prefix(&self.top).ok().and_then(Path::to_str).unwrap_or_default()
     }
 
-    /// Whether edition 1 refuses it, because only a build on the nodes can run it.
+    /// Whether only a build on the nodes can run it.
     pub(super) fn needs_server_build(&self) -> bool {
         matches!(self.file, AppFile::Missing) && !procfile::has_default(&self.path)
     }
@@ -105,11 +105,6 @@ impl<'a> AppFolder<'a> {
         self.app = Name::new(Prefix::new(&id, self.flags.copy.as_ref()).app()).map_err(Failure::usage)?;
         self.deploy = id;
         Ok(())
-    }
-
-    /// The `edition` of its regrow.yaml.
-    pub(super) fn written_edition(&self) -> Option<Edition> {
-        self.written_spec()?.edition
     }
 
     pub(super) fn is_compose(&self) -> bool {
@@ -144,28 +139,19 @@ impl<'a> AppFolder<'a> {
     }
 
     /// `values` is for a Compose file.
-    pub(super) fn spec(
-        &self,
-        slug: &Slug<'_>,
-        current: &Settings,
-        values: Values<'_>,
-        edition: Edition,
-    ) -> Result<SpecText, Failure> {
-        let rules = edition.rules();
+    pub(super) fn spec(&self, slug: &Slug<'_>, current: &Settings, values: Values<'_>) -> Result<SpecText, Failure> {
         let default = DefaultSpec { app: &self.app, domains: &self.flags.domains(), current };
-        let of_processes = |processes: &[Process]| self.spec_of_processes(slug, &default, processes, edition);
+        let of_processes = |processes: &[Process]| self.spec_of_processes(slug, &default, processes);
         let text = match &self.file {
             AppFile::Spec(_, text) => text.clone(),
             AppFile::Procfile(processes) => of_processes(&detection::in_member(processes, self.member()))?,
             AppFile::Missing if self.place == BuildPlace::Server => {
-                let processes = detection::processes(&slug.source_files()?, self.member(), &default)?;
-                // With this line, the printed spec builds in the same way in any cluster.
-                format!("edition: {edition}\n{}", of_processes(&processes)?)
+                of_processes(&detection::processes(&slug.source_files()?, self.member(), &default)?)?
             }
             AppFile::Missing if self.needs_server_build() => {
                 return Err(Failure::usage(format!(
                     "there is no {DEFAULT}, Procfile, Dockerfile or compose.yaml in {}\n  \
-                     write a Procfile with a line like `web: node server.js`, or let the nodes build it with `--edition 2 --build server`",
+                     write a Procfile with a line like `web: node server.js`, or let the nodes build it with `--sandbox --build server`",
                     self.path.display()
                 )));
             }
@@ -173,11 +159,7 @@ impl<'a> AppFolder<'a> {
             AppFile::Dockerfile(name) => {
                 let source = image_of(name);
                 let image = &slug.images[&source.key()];
-                let text = default.of_dockerfile(
-                    &image.exposed,
-                    image.start_period.filter(|_| rules.start_checks),
-                    image.has_own_init && (rules.server_builds || !current.is_released),
-                );
+                let text = default.of_dockerfile(&image.exposed, image.start_period, image.has_own_init);
                 let build = source
                     .build
                     .dockerfile
@@ -186,9 +168,9 @@ impl<'a> AppFolder<'a> {
                 text + &build.unwrap_or_default()
             }
             AppFile::Compose(file) => {
-                let translation = compose::translate(&slug.source_files()?, file, &default, self.flags, values, rules)?;
+                let translation = compose::translate(&slug.source_files()?, file, &default, self.flags, values)?;
                 let mut text = translation.spec;
-                if rules.local_names && !translation.external.is_empty() {
+                if !translation.external.is_empty() {
                     text += &format!("external: {}\n", serde_json::json!(translation.external));
                 }
                 return Ok(SpecText {
@@ -246,23 +228,18 @@ impl<'a> AppFolder<'a> {
         slug: &Slug<'_>,
         default: &DefaultSpec<'_>,
         processes: &[Process],
-        edition: Edition,
     ) -> Result<String, Failure> {
         let current = default.current;
         let has_one_service = processes.iter().filter(|process| process.is_service()).count() == 1;
-        let data = if !edition.rules().server_builds {
-            Vec::new()
-        } else if self.place == BuildPlace::Server
-            && has_one_service
-            && !current.is_released
-            && !current.has_database_url
-        {
-            let files = slug.source_files()?;
-            detection::warn_of_missing_migration(&files, processes);
-            kept_files::find(&files, self.member())
-        } else {
-            current.data.clone()
-        };
+        let data =
+            if self.place == BuildPlace::Server && has_one_service && !current.is_released && !current.has_database_url
+            {
+                let files = slug.source_files()?;
+                detection::warn_of_missing_migration(&files, processes);
+                kept_files::find(&files, self.member())
+            } else {
+                current.data.clone()
+            };
         let lines = Vec::from_iter(processes.iter().map(|process| (process.name.clone(), process.shell_line())));
         default.of_procfile(&lines, &data).map_err(Failure::usage)
     }

@@ -3,7 +3,6 @@
 use super::diff::plain_lines;
 use super::hashes::KnownHashes;
 use super::ship::Shipment;
-use crate::client::compression::Compression;
 use crate::decide::tail::keep_tail;
 use crate::wire::builds::{BuildEvent, ImageOrder, PackedImage, Refresh};
 use crate::wire::builds::{BuildTarget, NewBuild};
@@ -24,13 +23,12 @@ use std::sync::{Mutex, PoisonError};
 pub(super) struct Builds<'a> {
     pub(super) client: &'a Client,
     pub(super) app: &'a Name,
-    pub(super) compression: Compression,
     pub(super) hashes: KnownHashes,
     pub(super) refresh: Refresh,
     /// Where images are built. `None`: nowhere, in a dry run.
     pub(super) image_place: Option<BuildPlace>,
     pub(super) timeout: Span,
-    /// The release to come, with its edition and its new variables.
+    /// The release to come, with its new variables.
     pub(super) release: NewRelease,
     /// The end of the nodes' output so far.
     pub(super) output: Mutex<String>,
@@ -41,7 +39,7 @@ impl Builds<'_> {
     pub(super) async fn send(&self, slug: Slug<'_>, spec: Option<&Resolved>) -> Result<Digest, Failure> {
         let shipment = Shipment::of(slug.files, spec, &self.hashes)?;
         self.hashes.save();
-        shipment.send(self.client, self.app, self.compression).await
+        shipment.send(self.client, self.app).await
     }
 
     /// Returns the id of the built tree.

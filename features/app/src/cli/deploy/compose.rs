@@ -1,13 +1,13 @@
 //! The spec of an app that has a Compose file.
 
 use super::app_flags::AppFlags;
-use crate::decide::default_spec::DefaultSpec;
+use crate::decide::default_spec::{DefaultSpec, Settings};
 use regrow_build::app::{Slug, SourceFiles};
 use regrow_client::exit::{Failure, plain, say};
 use regrow_client::imported::{absolute, environment, read_if_present};
 use regrow_compose::{App, Input, OVERRIDE_FILE_NAMES, Translation};
 use regrow_model::Name;
-use regrow_model::app::{Rules, join};
+use regrow_model::app::join;
 use regrow_model::spec::Spec;
 use std::path::Path;
 
@@ -29,7 +29,6 @@ pub(super) fn translate(
     DefaultSpec { app, current, .. }: &DefaultSpec<'_>,
     flags: &AppFlags,
     values: Values<'_>,
-    rules: Rules,
 ) -> Result<Translation, Failure> {
     let env_file = match values {
         Values::Local(file) => file,
@@ -58,13 +57,7 @@ pub(super) fn translate(
         environment: &environment(),
         read: &read,
     };
-    let reads_default = rules.compose_defaults && flags.file.is_empty();
-    let default = OVERRIDE_FILE_NAMES.into_iter().find(|name| reads_default && folder.join(name).exists());
-    if let Some(name) = default {
-        say(format!(
-            "warning: {name} overrides {file}, as with `docker compose up`; if it is for development, add `--file {file}`"
-        ));
-    }
+    let default = if flags.file.is_empty() { default_override(folder, file, current) } else { None };
     let app = App {
         domains: flags.domain.iter().map(|flag| (flag.service.clone(), flag.domain.clone())).collect(),
         current_domains: current.domains.clone(),
@@ -72,7 +65,6 @@ pub(super) fn translate(
         overrides: flags.file.iter().skip(1).map(String::as_str).chain(default).collect(),
         current_data: current.data.clone(),
         shipped: paths.clone(),
-        follows_policies: rules.compose_defaults,
         copy: flags.copy.as_ref().map(Name::as_str),
         sets_secrets: matches!(values, Values::Local(_)),
         may_spread,
@@ -85,6 +77,21 @@ pub(super) fn translate(
         say(regrow_compose::report(&translation.notes));
     }
     Ok(translation)
+}
+
+/// The override file that is read although no flag names it.
+fn default_override(folder: &Path, file: &str, current: &Settings) -> Option<&'static str> {
+    let name = OVERRIDE_FILE_NAMES.into_iter().find(|name| folder.join(name).exists())?;
+    if current.skips_compose_override {
+        say(format!(
+            "{name} is left out, as in the app's earlier releases. To read it, add `--file {file} --file {name}`."
+        ));
+        return None;
+    }
+    say(format!(
+        "warning: {name} overrides {file}, as with `docker compose up`; if it is for development, add `--file {file}`"
+    ));
+    Some(name)
 }
 
 /// Adds the files that containers only read, also if git ignores them: a site's settings, a certificate, or a built folder.

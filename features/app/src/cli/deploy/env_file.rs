@@ -1,12 +1,9 @@
-//! Keeps the file of `--env-file` out of a release, and turns its values into secrets for edition 1.
+//! Keeps the file of `--env-file` out of a release.
 
 use super::app_folder::AppFolder;
-use super::secrets::{EnvFile, SecretValues};
 use crate::decide::default_spec::Settings;
-use crate::wire::{AppDetails, NewRelease};
 use regrow_build::app::Slug;
 use regrow_client::exit::{Failure, plain, say};
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 const REMEDY: &str = "add it to .gitignore or .regrowignore";
@@ -71,36 +68,5 @@ fn report_shipped(sources: &[PathBuf]) {
         sources.iter().filter_map(|path| path.to_str()).filter(|name| name.starts_with(".env.") && !is_example(name))
     {
         say(format!("{} is shipped with the app. If it has secrets, {REMEDY}.", plain(name)));
-    }
-}
-
-/// In edition 1, the release only names its secrets. Returns their values.
-pub(super) fn secrets_outside_release(
-    folder: &AppFolder<'_>,
-    running: &AppDetails,
-    release: &mut NewRelease,
-    variables: Option<BTreeMap<String, String>>,
-    secrets: SecretValues,
-) -> Result<SecretValues, Failure> {
-    let mut to_set = SecretValues::new();
-    for (name, value) in secrets {
-        to_set.insert(folder.flags.prefixed(&name)?, value);
-    }
-    if let Some(variables) = variables {
-        report_removed(running, &variables);
-        let file = EnvFile::of(variables, &folder.deploy)?;
-        to_set.extend(file.secrets);
-        release.settings.environment = Some(file.variables);
-    }
-    release.new_secrets = to_set.keys().cloned().collect();
-    Ok(to_set)
-}
-
-/// In edition 1, an environment file replaces all variables.
-fn report_removed(running: &AppDetails, variables: &BTreeMap<String, String>) {
-    let removed: Vec<&str> =
-        running.variables.iter().filter(|name| !variables.contains_key(*name)).map(String::as_str).collect();
-    if !removed.is_empty() {
-        say(format!("warning: --env-file removes {}; `regrow env set` changes single variables", removed.join(", ")));
     }
 }

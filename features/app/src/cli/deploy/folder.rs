@@ -4,12 +4,10 @@ use super::app_flags::AppFlags;
 use super::app_folder::{AppFolder, SpecText, images_of};
 use super::builds::Builds;
 use super::compose::Values;
-use super::edition::EditionFlags;
 use super::hashes::KnownHashes;
-use super::secrets::{self, EnvFile, SecretValues};
-use super::{compose, detection, diff, env_file, place, project, state_report};
+use super::secrets::{self, SecretValues};
+use super::{compose, detection, diff, env_file, place, project, sandbox, state_report};
 use crate::cli::{follow, git};
-use crate::client::compression::Compression;
 use crate::decide::default_spec::DATABASE_URL;
 use crate::decide::manifest::Manifest;
 use crate::decide::project::{Domains, Mismatch};
@@ -23,9 +21,9 @@ use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, print, say};
 use regrow_control::apply::Verb;
 use regrow_control::features::app::UploadSettings;
-use regrow_model::app::{Edition, Project, Tree};
+use regrow_model::app::{Project, SandboxChoice, Tree};
 use regrow_model::spec::{BuildPlace, Engine, Spec};
-use regrow_model::{Kind, Name};
+use regrow_model::{Kind, Name, format};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
@@ -33,8 +31,9 @@ use std::path::PathBuf;
 pub(super) struct Folder {
     #[command(flatten)]
     app: AppFlags,
-    #[command(flatten)]
-    edition: EditionFlags,
+    /// Whether the app runs in a sandbox, unless its spec has `sandbox`. Later releases keep it. Default: as it is; a new app gets one
+    #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "true", value_name = "BOOL")]
+    sandbox: Option<bool>,
     #[command(flatten)]
     refresh: Refresh,
     /// Give the app a database, unless it has one: `postgres` or `valkey`; can be repeated. Later releases keep it
@@ -72,10 +71,17 @@ impl Folder {
     pub(super) async fn run(self, client: &Client) -> Result<(), Failure> {
         let mut folder = AppFolder::open(&self.app, self.print)?;
         // Before the build, so that a wrong cluster or a missing permission shows at once.
-        let (mut running, edition) = self.look_up(client, &mut folder).await?;
+        let mut running = self.look_up(client, &mut folder).await?;
+        let may_ask = !self.print && !self.dry_run && !self.json;
+        let sandbox = sandbox::choose(self.sandbox, &folder, &running.settings, may_ask)?;
+        if let Some(is_wanted) = sandbox {
+            running.settings.sandbox = SandboxChoice::of(is_wanted);
+            running.settings.builds_locally &= !is_wanted;
+        }
         let was_compose = folder.is_compose();
         let mut variables = self.read_env_file(&folder);
-        place::choose(&mut folder, &running, edition.rules(), variables.as_ref().unwrap_or(&None).as_ref())?;
+        let of_file = variables.as_ref().ok().and_then(Option::as_ref);
+        place::choose(&mut folder, &running, of_file)?;
         if was_compose {
             // Its Compose file may have been left out just now.
             variables = self.read_env_file(&folder);
@@ -93,21 +99,18 @@ impl Folder {
         running.settings.has_database_url |= self.db.contains(&Engine::Postgres);
         let app = &folder.deploy;
         let current = &running.settings;
-        if edition.rules().server_builds {
-            let variables = variables.clone().unwrap_or_default();
-            slug.local =
-                LocalOptions { variables, compiles_byte_code: true, reuses_dependencies: !self.refresh.no_cache };
-        }
-        let mut release = self.new_release(&folder, &running, edition);
+        let variables = variables.unwrap_or_default();
+        let reuses_dependencies = !self.refresh.no_cache;
+        slug.local = LocalOptions { variables: variables.clone(), compiles_byte_code: true, reuses_dependencies };
+        let mut release = NewRelease { sandbox, variables, ..self.new_release(&folder) };
         let builds = Builds {
             client,
             app,
-            compression: running.builder.map_or(Compression::None, |_| Compression::Zstd),
             hashes: KnownHashes::of_folder(&folder.top, scratch.cache()),
             refresh: self.refresh,
-            image_place: self.image_place(client, &folder, &running, edition).await?,
+            image_place: self.image_place(client, &folder, &running).await?,
             timeout: folder.written_spec().map(|spec| spec.builder.clone()).unwrap_or_default().timeout,
-            release: NewRelease { variables: variables.clone().unwrap_or_default(), ..release.clone() },
+            release: release.clone(),
             output: Default::default(),
         };
 
@@ -116,7 +119,7 @@ impl Folder {
         }
         let is_from_cluster = self.print && self.env_file.is_none();
         let values = if is_from_cluster { Values::Stored } else { Values::Local(env_file) };
-        let SpecText { text, secrets, build_variables } = folder.spec(&slug, current, values, edition)?;
+        let SpecText { text, secrets, build_variables } = folder.spec(&slug, current, values)?;
         if self.print {
             return print(&text);
         }
@@ -133,9 +136,8 @@ impl Folder {
         for source in images_of(resolved.as_ref()) {
             builds.add_image(&mut slug, source, &build_variables).await?;
         }
-        let mut all_values = EnvFile::of(variables.clone().unwrap_or_default(), app)?.secrets;
-        all_values.extend(secrets.clone());
-        state_report::show(&folder, &slug, &spec, &all_values, edition.rules(), current.has_database_url);
+        release.secrets = secrets;
+        state_report::show(&folder, &slug, &spec, &release, current.has_database_url);
         let plan = slug.plan.take();
         if plan.is_some() && current.is_released && running.build.is_none() && place::asked(&folder).is_none() {
             say(
@@ -145,54 +147,36 @@ impl Folder {
         release.tree = builds.send(slug, resolved.as_ref().filter(|_| plan.is_none())).await?;
         drop(scratch);
 
-        let to_set = if edition.rules().release_variables {
-            release.variables = variables.unwrap_or_default();
-            release.secrets = secrets;
-            SecretValues::new()
-        } else {
-            env_file::secrets_outside_release(&folder, &running, &mut release, variables, secrets)?
-        };
         // Before a build on a node, because that gets the app's secrets.
-        release.project = self.identify(client, &folder, &sources, &spec, &release).await?;
+        release.project = Some(self.identify(client, &folder, &sources, &spec, &release).await?);
         match plan {
             Some(plan) if self.dry_run => detection::show(&plan),
             Some(_) => {
                 release.tree = builds.build(release.tree).await?;
-                if running.edition.is_none() {
-                    release.project = self.identify(client, &folder, &sources, &spec, &release).await?;
+                if !current.is_released {
+                    release.project = Some(self.identify(client, &folder, &sources, &spec, &release).await?);
                 }
             }
             None => {}
         }
-        if running.edition.is_some_and(|has| has != edition) && !self.dry_run {
-            self.edition.confirm_change(edition, &client.post(&format!("/api/apps/{app}/plan"), &release).await?)?;
-        }
-        if running.builder.is_some_and(|builder| builder.keeps_output) {
-            release.build_output = builds.output();
-        }
-        self.release(client, app, &release, &to_set).await
+        release.build_output = builds.output();
+        self.release(client, app, &release).await
     }
 
-    /// The app as it runs, and the edition of its next release.
-    async fn look_up(&self, client: &Client, folder: &mut AppFolder<'_>) -> Result<(AppDetails, Edition), Failure> {
+    /// The app as it runs.
+    async fn look_up(&self, client: &Client, folder: &mut AppFolder<'_>) -> Result<AppDetails, Failure> {
         let running = match client.get::<AppDetails>(&format!("/api/apps/{}", folder.deploy)).await {
-            Err(failure) if self.print && failure.code == Code::Unreachable => AppDetails::default(),
+            Err(failure) if self.print && failure.code == Code::Unreachable => return Ok(AppDetails::default()),
             running => running?,
         };
-        let edition = self.edition.choose(client, folder, &running).await?;
-        let needs_upgrade =
-            |what: &str| Failure::usage(format!("{what} needs newer agents: run `regrow node upgrade`"));
-        match running.id.clone() {
-            Some(id) => folder.use_id(id)?,
-            None if self.print => {}
-            None if edition != Edition::First => return Err(needs_upgrade(&format!("edition {edition}"))),
-            None if place::asked(folder) == Some(BuildPlace::Server) => {
-                return Err(needs_upgrade("a build on the nodes"));
-            }
-            None if self.refresh.pull => return Err(needs_upgrade("--pull")),
-            None => {}
+        if running.format < format::CURRENT {
+            let message = "the cluster has an earlier release of Regrow: run `regrow node upgrade`";
+            return Err(Failure::new(Code::Refused, message));
         }
-        Ok((running, edition))
+        if let Some(id) = &running.id {
+            folder.use_id(id.clone())?;
+        }
+        Ok(running)
     }
 
     /// `None` also for a Compose file, which reads it itself.
@@ -206,11 +190,9 @@ impl Folder {
         client: &Client,
         folder: &AppFolder<'_>,
         running: &AppDetails,
-        edition: Edition,
     ) -> Result<Option<BuildPlace>, Failure> {
-        let mut builder = running.builder.unwrap_or_default();
-        // A script for edition 1 expects no question.
-        let is_missing = edition.rules().server_builds
+        let mut builder = running.builder;
+        let is_missing = !running.settings.builds_locally
             && builder.may_build_images
             && !builder.has_docker
             && !builder.has_container_nodes;
@@ -219,12 +201,12 @@ impl Folder {
         } else if self.install_docker || is_missing && folder.has_containers() && !self.print {
             builder.has_docker = place::offer_docker(client, self.install_docker).await?;
         }
-        Ok(Some(place::of_images(folder, edition.rules(), builder))
+        Ok(Some(place::of_images(folder, &running.settings, builder))
             .filter(|place| !self.dry_run || *place == BuildPlace::Local))
     }
 
     /// A release that has neither files nor values yet.
-    fn new_release(&self, folder: &AppFolder<'_>, running: &AppDetails, edition: Edition) -> NewRelease {
+    fn new_release(&self, folder: &AppFolder<'_>) -> NewRelease {
         let env_file = self.env_file.as_ref().filter(|_| folder.is_compose()).map(|path| path.display().to_string());
         let domain = self.app.copy.as_ref().map(|_| self.app.domains()).unwrap_or_default();
         let subject = self.message.clone().or_else(|| git::output(&folder.path, &["log", "-1", "--format=%h %s"]));
@@ -232,9 +214,9 @@ impl Folder {
             tree: Manifest::of(&Tree::default()).id,
             author: git::author(&folder.path),
             subject: subject.unwrap_or_else(|| "from a folder".to_owned()),
-            settings: UploadSettings { copy: self.app.copy.clone(), domain, environment: None, env_file },
-            new_secrets: Vec::new(),
-            edition: Some(edition).filter(|edition| *edition != running.edition.unwrap_or(running.default_edition)),
+            settings: UploadSettings { copy: self.app.copy.clone(), domain, env_file },
+            format: format::CURRENT,
+            sandbox: None,
             variables: BTreeMap::new(),
             secrets: SecretValues::new(),
             project: None,
@@ -244,7 +226,7 @@ impl Folder {
         }
     }
 
-    /// The folder's project, if the agent records projects.
+    /// The folder's project.
     ///
     /// Errors: the app belongs to another project, and the user has not confirmed the takeover.
     async fn identify(
@@ -254,17 +236,17 @@ impl Folder {
         sources: &[PathBuf],
         spec: &Spec,
         release: &NewRelease,
-    ) -> Result<Option<Project>, Failure> {
+    ) -> Result<Project, Failure> {
         let app = &folder.deploy;
         // Another project may have taken the name during the build.
         let running: AppDetails = client.get(&format!("/api/apps/{app}")).await?;
-        let Some(origin) = &running.origin else { return Ok(None) };
+        let origin = &running.origin;
         let project = project::describe(folder, sources, self.env_file.as_deref());
         let is_new = origin.project.is_none() && origin.subjects.is_empty();
         // The agent refuses to turn an app into a copy, or a copy into an app.
         let is_refused = origin.copy != self.app.copy && !origin.is_removed;
         if self.take_over || is_new || is_refused {
-            return Ok(Some(project));
+            return Ok(project);
         }
         let named = match (folder.spec_source(), &self.app.copy) {
             (SpecSource::Written, None) => spec.routes.values().flat_map(|route| &route.domain).collect(),
@@ -277,34 +259,16 @@ impl Folder {
                 if origin.project.is_none() && changes_only_routes(client, app, release).await? => {}
             Err(mismatch) => project::confirm_takeover(app, origin, &mismatch, self.dry_run)?,
         }
-        Ok(Some(project))
+        Ok(project)
     }
 
-    async fn release(
-        &self,
-        client: &Client,
-        app: &Name,
-        release: &NewRelease,
-        secrets: &SecretValues,
-    ) -> Result<(), Failure> {
-        let mut has_changed_secrets = false;
-        // A new value reaches the groups that use it at once, so none is set for a release that is refused.
-        if self.dry_run || !secrets.is_empty() {
+    async fn release(&self, client: &Client, app: &Name, release: &NewRelease) -> Result<(), Failure> {
+        if self.dry_run {
             let plan: Diff = client.post(&format!("/api/apps/{app}/plan"), release).await?;
-            if plan.refused.is_none() {
-                has_changed_secrets = secrets::set(client, secrets, self.dry_run).await?;
-            }
-            if self.dry_run || plan.refused.is_some() {
-                return diff::show(&plan, "this release", self.json && self.dry_run);
-            }
+            return diff::show(&plan, "this release", self.json);
         }
         let queued: Queued = client.post(&format!("/api/apps/{app}/releases"), release).await?;
-        follow::run(client, app, &queued, follow::Purpose::Deploy, self.json).await.map_err(|mut failure| {
-            if has_changed_secrets {
-                failure.message += "\n  the secrets keep their new values; to undo that, deploy with the earlier ones";
-            }
-            failure
-        })
+        follow::run(client, app, &queued, follow::Purpose::Deploy, self.json).await
     }
 }
 

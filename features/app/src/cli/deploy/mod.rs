@@ -5,7 +5,6 @@ mod builds;
 mod compose;
 mod detection;
 pub(super) mod diff;
-mod edition;
 mod env_file;
 mod folder;
 mod hashes;
@@ -16,24 +15,23 @@ mod ls;
 mod pack;
 mod place;
 pub(super) mod project;
+mod sandbox;
 mod secrets;
 mod ship;
 mod state_report;
 mod wait;
 
-use crate::wire::{Diff, Pause, Revision, Rollback};
+use crate::wire::{Pause, Revision};
 use clap::{Args, Subcommand};
 use regrow_api::wire::Applied;
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, say};
-use regrow_client::plan::differences;
 use regrow_client::target::Target;
 use regrow_control::features::app::{DeployDetails, DeployError};
 use regrow_model::Name;
-use regrow_model::app::Source;
 use wait::Wait;
 
-/// Deploy the app in this folder, or list and roll back releases
+/// Deploy the app in this folder, or list and steer its releases
 ///
 /// Without a command, it builds the app by its regrow.yaml, Procfile, Dockerfile or
 /// compose.yaml, or else by its language, sends the files that the cluster lacks, and follows the rollout.
@@ -49,7 +47,6 @@ use wait::Wait;
 ///   regrow deploy ls
 ///   git push && regrow deploy sync shop --wait 5m
 ///   regrow deploy diff shop my-branch
-///   regrow deploy back shop 3f9a1c07
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
 pub struct Deploy {
@@ -94,22 +91,6 @@ enum Command {
     },
     /// Fetch the branch now
     Sync(Change),
-    /// Return to an earlier healthy release, and pause a deploy from git
-    ///
-    /// Without REVISION, it returns to the commit before the one that runs, or cancels the rollout that is under way.
-    /// It works without the git server. To stay there, run `git revert` and then `regrow deploy resume`.
-    Back {
-        #[command(flatten)]
-        commit: WhichCommit,
-        /// Print what would change, without changing it
-        #[arg(long, conflicts_with = "wait")]
-        dry_run: bool,
-        /// Confirm that the earlier release lacks some of today's data
-        #[arg(long)]
-        orphan_data: bool,
-        #[command(flatten)]
-        wait: Wait,
-    },
     /// Deploy nothing new, and keep changes that are made by hand
     Pause {
         /// The deploy
@@ -128,17 +109,6 @@ enum Command {
     Abort {
         /// The deploy
         name: Option<Name>,
-    },
-    /// Stop and remove an app that was deployed from a folder. Its data stays on the nodes
-    Rm {
-        /// The app, or a copy such as staging-shop
-        name: Name,
-        /// Do not ask
-        #[arg(long, short)]
-        yes: bool,
-        /// Remove it even if another app, a job or a route calls it
-        #[arg(long)]
-        force: bool,
     },
 }
 
@@ -181,26 +151,6 @@ impl Deploy {
                 let (deploy, revision) = commit.choose(&all)?;
                 diff::run(client, deploy, &revision, json).await
             }
-            Command::Back { commit, dry_run, orphan_data, wait } => {
-                let (deploy, revision) = commit.choose(&all)?;
-                let plan: Diff = client.post(&route(deploy, "back/plan"), &revision).await?;
-                if dry_run {
-                    return diff::show(&plan, &format!("{} {}", deploy.status.source.noun(), plan.commit), wait.json);
-                }
-                let rollback = Rollback { revision: Some(plan.commit.as_str().to_owned()), orphan_data };
-                let applied = client.post(&route(deploy, "back"), &rollback).await?;
-                let commit = &plan.commit;
-                let name = &deploy.status.name;
-                say(match deploy.status.source {
-                    Source::Git => {
-                        format!("Going back to {commit}. New commits wait until `regrow deploy resume {name}`.")
-                    }
-                    Source::Upload => {
-                        format!("Going back to {commit}.\n{}", differences(&plan.differences)).trim_end().to_owned()
-                    }
-                });
-                wait.run(client, deploy, &applied, Some(commit)).await
-            }
             Command::Pause { name, why } => {
                 let deploy = choose(&all, name)?;
                 let _: Applied = client.post(&route(deploy, "pause"), &Pause { why }).await?;
@@ -214,7 +164,6 @@ impl Deploy {
                 say(format!("Deploy {} rolls its new release back.", deploy.status.name));
                 Ok(())
             }
-            Command::Rm { name, yes, force } => super::app::remove(client, choose(&all, Some(name))?, yes, force).await,
             Command::Sync(change) => change.run(client, &all, "sync", "fetches its branch").await,
             Command::Resume(change) => change.run(client, &all, "resume", "is resumed").await,
             Command::Retry(change) => change.run(client, &all, "retry", "tries its newest release again").await,
@@ -227,7 +176,7 @@ impl Change {
         let deploy = choose(all, self.name)?;
         let applied = client.post(&route(deploy, verb), &()).await?;
         say(format!("Deploy {} {effect}.", deploy.status.name));
-        self.wait.run(client, deploy, &applied, None).await
+        self.wait.run(client, deploy, &applied).await
     }
 }
 

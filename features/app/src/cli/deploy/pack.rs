@@ -13,7 +13,6 @@ use clap::Args;
 use regrow_build::app::{ImageOptions, Slug};
 use regrow_build::cache::CacheFolder;
 use regrow_client::exit::{Failure, print};
-use regrow_model::app::Edition;
 use regrow_model::spec::BuildPlace;
 use regrow_model::{Digest, Name};
 use std::path::PathBuf;
@@ -30,9 +29,6 @@ pub(super) struct Pack {
     /// The settings of the running app, as JSON
     #[arg(long)]
     settings: String,
-    /// The app's edition
-    #[arg(long)]
-    edition: Edition,
     /// Run nothing of the app: it is a preview that may not leave its sandbox
     #[arg(long)]
     confined: bool,
@@ -54,9 +50,7 @@ impl Pack {
         let current: Settings = serde_json::from_str(&self.settings).map_err(Failure::usage)?;
         let mut folder = AppFolder::open(&self.app, false)?;
         folder.deploy = self.deploy;
-        let needed = (folder.needs_server_build() && !current.is_released).then_some(Edition::Second);
-        let edition = folder.written_edition().or(needed).unwrap_or(self.edition);
-        if self.confined || place::of_processes(&folder, edition.rules(), false)? == BuildPlace::Server {
+        if self.confined || place::of_processes(&folder, &current, false)? == BuildPlace::Server {
             folder.build_on_server(&current);
         }
         let scratch = CacheFolder::of_environment().scratch()?;
@@ -73,8 +67,7 @@ impl Pack {
             add_image(&mut slug, source)?;
         }
         // A commit sets no secrets. If its spec names one that the cluster lacks, its verdict says so.
-        let spec =
-            folder.spec(&slug, &current, if self.confined { Values::Confined } else { Values::Stored }, edition)?;
+        let spec = folder.spec(&slug, &current, if self.confined { Values::Confined } else { Values::Stored })?;
         let resolved = folder.add_files(&mut slug, &spec.text)?;
         for source in images_of(resolved.as_ref()) {
             add_image(&mut slug, source)?;

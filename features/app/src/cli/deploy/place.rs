@@ -2,6 +2,7 @@
 
 use super::app_folder::AppFolder;
 use super::diff::plain_lines;
+use crate::decide::default_spec::Settings;
 use crate::wire::AppDetails;
 use crate::wire::builds::InstallScope;
 use crate::wire::builds::{BuildEvent, BuilderFacts, NODE_ROUTES};
@@ -9,8 +10,7 @@ use regrow_client::confirm::{can_ask, confirm};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Failure, plain, say};
 use regrow_model::Name;
-use regrow_model::app::Rules;
-use regrow_model::spec::{BuildPlace, Provider, Spec};
+use regrow_model::spec::{BuildPlace, Provider};
 use std::collections::BTreeMap;
 
 /// Variables that name a source of dependencies, each with the manifests that it is for.
@@ -32,10 +32,9 @@ pub(super) fn asked(folder: &AppFolder<'_>) -> Option<BuildPlace> {
 pub(super) fn choose(
     folder: &mut AppFolder<'_>,
     running: &AppDetails,
-    rules: Rules,
     of_file: Option<&BTreeMap<String, String>>,
 ) -> Result<(), Failure> {
-    if of_processes(folder, rules, running.build.is_some())? == BuildPlace::Local {
+    if of_processes(folder, &running.settings, running.build.is_some())? == BuildPlace::Local {
         return Ok(());
     }
     let groups = || folder.written_spec().into_iter().flat_map(|spec| spec.groups.values());
@@ -52,10 +51,14 @@ pub(super) fn choose(
 }
 
 /// The place for its processes. `was_on_server`: the nodes have built its current release.
-pub(super) fn of_processes(folder: &AppFolder<'_>, rules: Rules, was_on_server: bool) -> Result<BuildPlace, Failure> {
+pub(super) fn of_processes(
+    folder: &AppFolder<'_>,
+    current: &Settings,
+    was_on_server: bool,
+) -> Result<BuildPlace, Failure> {
     let flags = folder.flags;
     let is_default =
-        rules.server_builds || was_on_server || folder.written_spec().is_some_and(|spec| !spec.packages.is_empty());
+        !current.builds_locally || was_on_server || folder.written_spec().is_some_and(|spec| !spec.packages.is_empty());
     match asked(folder) {
         Some(BuildPlace::Server) if flags.runtime.is_some() => {
             Err(Failure::usage("`--runtime` is for `--build local`"))
@@ -63,10 +66,10 @@ pub(super) fn of_processes(folder: &AppFolder<'_>, rules: Rules, was_on_server: 
         Some(place) => Ok(place),
         None if !is_default || flags.runtime.is_some() => Ok(BuildPlace::Local),
         None if folder.needs_server_build() => Ok(BuildPlace::Server),
-        None if flags.no_install => Ok(BuildPlace::Local),
-        None if let Some(group) = folder.written_spec().and_then(|spec| without_sandbox(spec, rules)) => {
+        None if flags.no_install || current.rootless_user.is_some() => Ok(BuildPlace::Local),
+        None if let Some(name) = without_sandbox(folder, current) => {
             say(format!(
-                "group/{group} has no sandbox, so the app is built on this machine, and uses the nodes' own interpreters."
+                "{name} has no sandbox, so the app is built on this machine, and uses the nodes' own interpreters."
             ));
             Ok(BuildPlace::Local)
         }
@@ -100,8 +103,8 @@ fn needs_this_machine(folder: &AppFolder<'_>, may_move: bool, is_of_app: impl Fn
 }
 
 /// The place for its images.
-pub(super) fn of_images(folder: &AppFolder<'_>, rules: Rules, builder: BuilderFacts) -> BuildPlace {
-    let is_on_server = rules.server_builds && builder.has_docker && builder.may_build_images;
+pub(super) fn of_images(folder: &AppFolder<'_>, current: &Settings, builder: BuilderFacts) -> BuildPlace {
+    let is_on_server = !current.builds_locally && builder.has_docker && builder.may_build_images;
     asked(folder).unwrap_or(if is_on_server { BuildPlace::Server } else { BuildPlace::Local })
 }
 
@@ -124,7 +127,13 @@ pub(super) async fn offer_docker(client: &Client, is_wanted: bool) -> Result<boo
     Err(Failure::failed(format!("cannot install Docker, so nothing was deployed{lines}")))
 }
 
-fn without_sandbox(spec: &Spec, rules: Rules) -> Option<&Name> {
+/// The first group of processes that runs outside a sandbox, or the app if it has no spec.
+fn without_sandbox(folder: &AppFolder<'_>, current: &Settings) -> Option<String> {
+    let Some(spec) = folder.written_spec() else {
+        let is_exposed = !current.sandbox.is_on() && !folder.has_containers();
+        return is_exposed.then(|| folder.app.to_string());
+    };
+    let is_default = spec.sandbox.unwrap_or(current.sandbox.is_on());
     let mut processes = spec.groups.iter().filter(|(_, group)| group.provider == Provider::Process);
-    processes.find(|(_, group)| !group.sandbox.or(spec.sandbox).unwrap_or(rules.sandbox)).map(|(name, _)| name)
+    processes.find(|(_, group)| !group.sandbox.unwrap_or(is_default)).map(|(name, _)| format!("group/{name}"))
 }

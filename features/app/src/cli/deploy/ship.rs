@@ -83,12 +83,7 @@ impl Shipment {
     }
 
     /// Returns the id of the tree. The node asks for the index, then for pages, then for files.
-    pub(super) async fn send(
-        mut self,
-        client: &Client,
-        app: &Name,
-        compression: Compression,
-    ) -> Result<Digest, Failure> {
+    pub(super) async fn send(mut self, client: &Client, app: &Name) -> Result<Digest, Failure> {
         let all = self.blobs.values().map(Blob::length).sum();
         let mut sent = 0;
         loop {
@@ -105,7 +100,7 @@ impl Shipment {
                 say(format!("Sending {}.", size(bytes)));
             }
             let archive = pipe::stream(move |to| {
-                compression
+                Compression::Zstd
                     .write(to, |to| write(&batch, WithProgress { to, done: 0, all: bytes, progress: Progress::new() }))
             });
             client.upload(&format!("/api/apps/{app}/files"), archive).await?;

@@ -2,22 +2,14 @@
 
 use super::app_folder::AppFolder;
 use super::local_state;
-use super::secrets::SecretValues;
 use crate::decide::state_warnings::{AppState, LocalState};
+use crate::wire::NewRelease;
 use regrow_build::app::Slug;
 use regrow_client::exit::{plain, say};
-use regrow_model::app::Rules;
 use regrow_model::spec::{Group, Spec};
 use std::path::Path;
 
-pub(super) fn show(
-    folder: &AppFolder<'_>,
-    slug: &Slug<'_>,
-    spec: &Spec,
-    secrets: &SecretValues,
-    rules: Rules,
-    has_database_url: bool,
-) {
+pub(super) fn show(folder: &AppFolder<'_>, slug: &Slug<'_>, spec: &Spec, release: &NewRelease, has_database_url: bool) {
     let volumes = |group: &Group| match (group.image_source(), &group.image) {
         (Some(source), _) => slug.images.get(&source.key()).map(|image| image.volumes.clone()).unwrap_or_default(),
         (None, Some(image)) => slug.volumes_of(image),
@@ -28,15 +20,15 @@ pub(super) fn show(
     if has_database_url && let Some(fallback) = local_state::fallback_database(&folder.path) {
         local.retain(|state| !matches!(state, LocalState::Sqlite(path) if Path::new(path).ends_with(&fallback)));
     }
-    let urls = secrets.iter().filter(|(_, value)| value.starts_with("sqlite") && value.contains(":/"));
-    local.extend(urls.map(|(name, _)| LocalState::SqliteUrl(name.clone())));
+    let variables = release.variables.iter().map(|(name, value)| (name.as_str(), value));
+    let secrets = release.secrets.iter().map(|(name, value)| (name.as_str(), value));
+    let urls = variables.chain(secrets).filter(|(_, value)| value.starts_with("sqlite") && value.contains(":/"));
+    local.extend(urls.map(|(name, _)| LocalState::SqliteUrl(name.to_owned())));
     let state = AppState { spec, source: folder.spec_source(), image_volumes, local };
     for [finding, remedy] in state.warnings() {
         say(format!("warning: {}\n  {}", plain(&finding), plain(&remedy)));
     }
-    if state.has_data() && rules.backups {
+    if state.has_data() {
         say("The app has data, which is backed up every hour by default: `regrow backup ls` shows when and where.");
-    } else if state.has_data() {
-        say("The app has data. Data with one copy does not survive the loss of its machine, so back it up.");
     }
 }

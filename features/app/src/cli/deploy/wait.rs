@@ -5,7 +5,6 @@ use regrow_api::wire::Applied;
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, print_json, say};
 use regrow_control::features::app::{DeployDetails, Progress};
-use regrow_model::app::CommitId;
 use std::time::{Duration, Instant};
 
 const POLL: Duration = Duration::from_millis(200);
@@ -17,18 +16,12 @@ pub(super) struct Wait {
     wait: Option<Duration>,
     /// Print JSON instead of text
     #[arg(long)]
-    pub(super) json: bool,
+    json: bool,
 }
 
 impl Wait {
-    /// Prints new verdicts until the deploy is idle. `goal`: the commit that must run then; default: the branch's head.
-    pub(super) async fn run(
-        &self,
-        client: &Client,
-        before: &DeployDetails,
-        applied: &Applied,
-        goal: Option<&CommitId>,
-    ) -> Result<(), Failure> {
+    /// Prints new verdicts until the deploy is idle. The branch's head must run then.
+    pub(super) async fn run(&self, client: &Client, before: &DeployDetails, applied: &Applied) -> Result<(), Failure> {
         let Some(wait) = self.wait else { return if self.json { print_json(applied) } else { Ok(()) } };
         let start = Instant::now();
         let name = &before.status.name;
@@ -43,9 +36,8 @@ impl Wait {
                     say(format!("{} {}", commit.info.id, commit.summary()));
                 }
             }
-            let is_fetching = now.fetching && goal.is_none();
-            if Some(now.revision) >= applied.revision && !is_fetching && now.status.state != Progress::Deploying {
-                return self.json.then(|| print_json(&now)).transpose().and_then(|_| result(&now, goal));
+            if Some(now.revision) >= applied.revision && !now.fetching && now.status.state != Progress::Deploying {
+                return self.json.then(|| print_json(&now)).transpose().and_then(|_| result(&now));
             }
             if start.elapsed() >= wait {
                 let wait = humantime::format_duration(wait);
@@ -61,18 +53,15 @@ impl Wait {
     }
 }
 
-fn result(
-    DeployDetails { status, head, commits, release, .. }: &DeployDetails,
-    goal: Option<&CommitId>,
-) -> Result<(), Failure> {
+fn result(DeployDetails { status, head, commits, release, .. }: &DeployDetails) -> Result<(), Failure> {
     let on = if status.source.is_git() { "on " } else { "" };
     let failure = |code, why: &str| {
         Failure::new(code, format!("deploy {} stays {on}{}\n  {why}", status.name, status.position()))
     };
-    match (status.state, goal) {
-        (Progress::Unreachable, None) => Err(failure(Code::Failed, &status.notes.join("\n  "))),
-        (Progress::Paused, None) => Err(failure(Code::Refused, &status.notes.join("\n  "))),
-        _ => match commits.iter().find(|commit| Some(&commit.info.id) == goal.or(head.as_ref())) {
+    match status.state {
+        Progress::Unreachable => Err(failure(Code::Failed, &status.notes.join("\n  "))),
+        Progress::Paused => Err(failure(Code::Refused, &status.notes.join("\n  "))),
+        _ => match commits.iter().find(|commit| Some(&commit.info.id) == head.as_ref()) {
             Some(commit) if ![status.commit.as_ref(), release.as_ref()].contains(&Some(&commit.info.id)) => {
                 let id = &commit.info.id;
                 let verdict = commit.verdict.as_str();

@@ -103,7 +103,7 @@ pub(crate) async fn run(
     let word = verdict.as_str();
     if !is_running {
         let mut reason = reason.replace('\n', "\n    ");
-        if let Some(hint) = sandbox_hint::for_output(&reason).filter(|_| details.edition.rules().sandbox) {
+        if let Some(hint) = sandbox_hint::for_output(&reason).filter(|_| details.sandbox.is_on()) {
             reason += &format!("\n  hint: {hint}");
         }
         return Err(Failure::failed(format!(
@@ -327,8 +327,6 @@ impl Follower<'_> {
             let responses: Vec<SiteResponse> =
                 match self.client.post(&format!("/api/apps/{}/visit", self.app), &()).await {
                     Ok(responses) => responses,
-                    // An agent of release 0.2.0.
-                    Err(failure) if failure.code == Code::NotFound => Vec::new(),
                     Err(failure) => {
                         self.warnings.push(format!("its URLs were not requested: {failure}"));
                         Vec::new()

@@ -11,7 +11,7 @@ fn copy(settings: &str, spec: &str) -> Result<Spec, SourceError> {
 /// Every name in the spec has `own` in it, so a reference that is not renamed shows.
 #[test]
 fn no_name_of_the_app_remains() {
-    let spec = "app: own, release: {in: own-web, command: [migrate]},
+    let spec = "app: shop, sandbox: false, external: [registered], release: {in: own-web, command: [migrate]},
         environment: {URL: 'pg://a:${secret.own-db}@db', KEY: {secret: own-key}},
         groups: {
             own-web: {command: [serve], domain: a.test, after: [group/own-db], hooks: {on_boot: {job: own-job}}},
@@ -26,11 +26,11 @@ fn no_name_of_the_app_remains() {
         schedules: {own-nightly: {job: own-job, every: 1h}}";
     let mut spec = json!(copy("domain: b.test", spec).expect("a copy"));
     assert_eq!(
-        [spec["app"].take(), spec["groups"]["test-own-db"]["aliases"].take()],
-        [json!("own"), json!(["own-db"])]
+        [spec["app"].take(), spec["groups"]["test-shop-own-db"]["aliases"].take()],
+        [json!("shop"), json!(["own-db"])]
     );
-    assert_eq!(spec["routes"]["test-own-other"]["service"], "registered");
-    let text = spec.to_string().replace("test-own", "").replace("down", "");
+    assert_eq!(spec["routes"]["test-shop-own-other"]["service"], "registered");
+    let text = spec.to_string().replace("test-shop-own", "").replace("test-own", "").replace("down", "");
     assert!(!text.contains("own") && !text.contains("a.test"), "{text}");
 }
 
@@ -40,10 +40,10 @@ fn domains() {
         "groups: {web: {command: [a], domain: [shop.test, shop2.test]}, api: {command: [a], domain: api.shop.test}},
         routes: {www: {domain: www.shop.test, redirect: 'https://shop.test'}, web: {certificate: {secret: pem}}}";
     for (settings, copies, expected) in [
-        ("domain: b.test", "", json!({"test-api": ["api-b.test"], "test-web": ["b.test"]})),
+        ("domain: b.test", "", json!({"test-shop-api": ["api-b.test"], "test-shop-web": ["b.test"]})),
         ("", "", json!({})),
-        ("", "test: {groups: {api: {domain: c.test}}}", json!({"test-api": ["c.test"]})),
-        ("domain: b.test", "test: {groups: {api: null}}, other: {groups: null}", json!({"test-web": ["b.test"]})),
+        ("", "test: {groups: {api: {domain: c.test}}}", json!({"test-shop-api": ["c.test"]})),
+        ("domain: b.test", "test: {groups: {api: null}}, other: {groups: null}", json!({"test-shop-web": ["b.test"]})),
     ] {
         let routes = copy(settings, &format!("{spec}, copies: {{{copies}}}")).expect(settings).routes;
         assert!(routes.values().all(|route| route.certificate.is_none()));

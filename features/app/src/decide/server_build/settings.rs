@@ -68,7 +68,9 @@ impl BuildSettings {
 
 /// The variables of an app that are not in its spec.
 pub(crate) fn variables_of(inputs: &ReleaseInputs) -> Variables {
-    inputs.settings.variables.as_ref().unwrap_or(&inputs.wanted.spec.environment).clone()
+    let mut variables = inputs.settings.variables.clone().unwrap_or_default();
+    variables.extend(inputs.wanted.spec.environment.clone());
+    variables
 }
 
 pub(crate) fn secrets_in(variables: &Variables) -> BTreeSet<Name> {

@@ -89,7 +89,7 @@ fn plans(context: &Context, needs: &Needs) -> Vec<FolderPlan> {
 
 fn folders_without_deploy(context: &Context, needs: &Needs) -> BTreeSet<String> {
     let mut folders = BTreeSet::from_iter(context.folder_list().all());
-    // Release 0.2.0 kept no list.
+    // A folder from before the list began is in none.
     for parent in needs.deploys.values().map(|deploy| deploy.previews_folder()).chain([context.apps_folder()]) {
         let with_trees = entries(Path::new(&parent)).filter(|folder| !by_last_use(folder).is_empty());
         folders.extend(with_trees.filter_map(|folder| folder.into_os_string().into_string().ok()));

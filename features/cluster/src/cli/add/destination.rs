@@ -58,11 +58,7 @@ impl Destination {
             None => {
                 let client = target.client()?;
                 status(&client).await?;
-                let hint = "if the cluster has an earlier release, run `regrow node upgrade` first";
-                let info = client
-                    .get::<ClusterInfo>(CLUSTER_INFO)
-                    .await
-                    .map_err(|why| Failure::new(why.code, format!("{why}\n  {hint}")))?;
+                let info: ClusterInfo = client.get(CLUSTER_INFO).await?;
                 (Some(info.authority), Some(client))
             }
         };
@@ -78,12 +74,10 @@ impl Destination {
                         }
                         info => info.ok(),
                     };
-                    let takes_workers = info.as_ref().is_some_and(|info| info.takes_workers);
-                    if let Some(ClusterInfo { edition, private_port, .. }) = info {
-                        destination.network = ClusterNetwork { edition, private_port };
+                    if let Some(ClusterInfo { private_port, .. }) = info {
+                        destination.network = ClusterNetwork { private_port };
                     }
-                    destination.control_nodes_wanted =
-                        if takes_workers { MEMBERS.max(store_members.len()) } else { usize::MAX };
+                    destination.control_nodes_wanted = MEMBERS.max(store_members.len());
                     destination.is_replicated = !store_members.is_empty();
                     (destination.client, destination.nodes) = (Some(client.clone()), nodes);
                     break;

@@ -30,7 +30,6 @@ use regrow_client::exit::{Code, Failure, print, say};
 use regrow_client::ssh::{Ssh, SshHost};
 use regrow_client::target::Target;
 use regrow_model::Name;
-use regrow_model::app::Edition;
 use regrow_model::spec::NodeNetwork;
 use regrow_text::counted;
 use setup::FirstStore;
@@ -52,7 +51,7 @@ const UNFINISHED: &str = "not all is done: remove the cause, and run the same co
 ///   regrow node add root@10.0.0.1 root@10.0.0.2 root@10.0.0.3
 ///   regrow node add db1=admin@10.0.0.4 --tag disk=ssd -J bastion
 ///   regrow node add root@10.0.0.13 --moved
-///   regrow node add --cluster staging root@10.1.0.1 --package regrow_0.3.0_arm64.deb
+///   regrow node add --cluster staging root@10.1.0.1 --package regrow_0.4.0_arm64.deb
 #[derive(Args)]
 #[command(verbatim_doc_comment)]
 pub struct Add {
@@ -70,10 +69,7 @@ pub struct Add {
     /// The role of the new nodes. Default: control nodes until three run, then workers
     #[arg(long, value_enum)]
     role: Option<Role>,
-    /// The edition of a new cluster's apps. Default: 2 for `cluster create`, 1 for `node add`
-    #[arg(long, env = "REGROW_EDITION", value_name = "N")]
-    edition: Option<Edition>,
-    /// Do not turn on WireGuard in a new cluster of edition 2. The ports of its apps then need a firewall of your own
+    /// Do not turn on WireGuard in a new cluster. The traffic between its nodes is then not encrypted
     #[arg(long)]
     no_private_network: bool,
     /// These machines are nodes whose addresses have changed. They keep their names and their data
@@ -134,7 +130,7 @@ impl Candidate {
 impl Add {
     /// The same command as `regrow cluster create`.
     pub(super) fn founding(self) -> Add {
-        Add { edition: self.edition.or(Some(Edition::Second)), is_founding: true, ..self }
+        Add { is_founding: true, ..self }
     }
 
     pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
@@ -164,7 +160,7 @@ impl Add {
         let planner = Planner { network: self.network.network, accepts_moves: self.moved, ..Planner::default() };
         let (mut candidates, mut failures) =
             plan(machines.into_iter().zip(remotes).collect(), planner, &destination, &packages).await;
-        failures.extend(programs::plan(&mut candidates, &destination, &packages.release, network.is_strict()).await?);
+        failures.extend(programs::plan(&mut candidates, &destination, &packages.release).await?);
         let are_all_new =
             !candidates.is_empty() && candidates.iter().all(|candidate| candidate.plan.entry == Entry::New);
         if self.is_founding && !destination.is_new() && are_all_new {
@@ -222,7 +218,9 @@ impl Add {
     /// The steps after the machines have become nodes. It goes on after a failure, and returns all of them.
     async fn complete(&self, nodes: &[&Candidate], destination: &Destination, target: &Target) -> Vec<Failure> {
         let mut failures = Vec::new();
-        failures.extend(self.choose_defaults(nodes, destination).await.err());
+        if self.turns_on_private_network(destination) {
+            failures.extend(Add::turn_on_private_network(nodes).await.err());
+        }
         let secured = redundancy::ensure(nodes, destination).await;
         failures.extend(destination.save(nodes, target).await.err());
         match secured {
@@ -239,37 +237,20 @@ impl Add {
         failures
     }
 
-    /// The edition that is asked for a new cluster.
-    fn first_edition(&self, destination: &Destination) -> Option<Edition> {
-        self.edition.filter(|_| self.is_founding || destination.is_new())
-    }
-
     /// The settings that the cluster will have after this command.
     fn cluster_network(&self, destination: &Destination) -> ClusterNetwork {
         let default_port = self.turns_on_private_network(destination).then(|| NodeNetwork::default().port);
-        ClusterNetwork {
-            edition: self.first_edition(destination).unwrap_or(destination.network.edition),
-            private_port: destination.network.private_port.or(default_port),
-        }
+        ClusterNetwork { private_port: destination.network.private_port.or(default_port) }
     }
 
     fn turns_on_private_network(&self, destination: &Destination) -> bool {
-        !self.no_private_network && self.first_edition(destination).is_some_and(|edition| edition.rules().sandbox)
+        !self.no_private_network && (self.is_founding || destination.is_new())
     }
 
-    async fn choose_defaults(&self, nodes: &[&Candidate], destination: &Destination) -> Result<(), Failure> {
-        let Some(asked) = self.first_edition(destination) else { return Ok(()) };
+    async fn turn_on_private_network(nodes: &[&Candidate]) -> Result<(), Failure> {
         for node in nodes {
             if !node.remote.is_worker().await? {
-                let chosen: Edition = node.remote.client().post(crate::wire::EDITION, &asked).await?;
-                if chosen != asked {
-                    say(format!(
-                        "The cluster keeps edition {chosen}. To change that, apply its spec with `edition: {asked}`."
-                    ));
-                } else if self.turns_on_private_network(destination) {
-                    network::turn_on(&node.remote).await?;
-                }
-                break;
+                return network::turn_on(&node.remote).await;
             }
         }
         Ok(())

@@ -26,12 +26,11 @@ struct Store {
     is_replicated: bool,
 }
 
-/// Notes in each candidate what it gets from the release. If `is_strict`, it removes those that cannot get a program, and returns why.
+/// Notes in each candidate what it gets from the release. It removes those that cannot get a program, and returns why.
 pub(super) async fn plan(
     candidates: &mut Vec<Candidate>,
     destination: &Destination,
     release: &Release,
-    is_strict: bool,
 ) -> Result<Vec<Failure>, Failure> {
     let ask = async |candidate: &Candidate| match candidate.plan.entry {
         Entry::New | Entry::Returning => candidate.remote.system_versions().await,
@@ -64,7 +63,7 @@ pub(super) async fn plan(
         }
         let problem = format!("{}\n  {ADVICE}", problems.join("; "));
         // A node that returns may be needed for the store's majority.
-        let is_refused = is_strict && candidate.plan.entry == Entry::New;
+        let is_refused = candidate.plan.entry == Entry::New;
         if problems.is_empty() {
             candidates.push(candidate);
         } else if is_refused {
@@ -137,7 +136,6 @@ fn offers(
     needed.map(offer).collect()
 }
 
-/// `None` also for an earlier release, which does not have the route.
 async fn etcd_of(destination: &Destination) -> Option<ProgramVersion> {
     let version: Option<String> = destination.client.as_ref()?.get(ETCD_VERSION).await.ok()?;
     ProgramVersion::find(&version?)

@@ -34,8 +34,6 @@ pub(super) enum FirstStore<'a> {
 struct Setup<'a> {
     destination: &'a Destination,
     packages: &'a Packages,
-    /// A new machine whose packages fail does not become a node.
-    is_strict: bool,
     has_private_network: bool,
     first_store: FirstStore<'a>,
     /// A client of the cluster, once it answers.
@@ -53,17 +51,8 @@ pub(super) async fn all<'a>(
     first_store: FirstStore<'_>,
 ) -> (Vec<&'a Candidate>, Vec<Failure>) {
     let cluster = destination.client.clone().map(OnceLock::from).unwrap_or_default();
-    let is_strict = network.is_strict();
     let has_private_network = network.private_port.is_some();
-    let setup = Setup {
-        destination,
-        packages,
-        is_strict,
-        has_private_network,
-        first_store,
-        cluster,
-        founding: Mutex::default(),
-    };
+    let setup = Setup { destination, packages, has_private_network, first_store, cluster, founding: Mutex::default() };
     if setup.cluster.get().is_none() {
         // All at once: a store may need several of them.
         join_all(candidates.iter().filter(|it| it.plan.entry == Entry::Returning).map(|it| setup.restart(it))).await;
@@ -163,7 +152,7 @@ impl Setup<'_> {
             }
             match candidate.remote.script(PACKAGES, &optional.join(" ")).await {
                 Ok(_) => {}
-                Err(failure) if self.is_strict && candidate.plan.entry == Entry::New => return Err(failure),
+                Err(failure) if candidate.plan.entry == Entry::New => return Err(failure),
                 Err(failure) => progress(candidate, &format!("warning: {failure}")),
             }
         }

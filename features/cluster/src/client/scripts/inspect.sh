@@ -39,7 +39,6 @@ if [ -x "$program" ]; then
     echo "version $("$program" --version)"
     [ "$program" = $unpackaged ] || echo "packaged yes"
     "$program" node join --help >/dev/null && echo "can-join yes"
-    "$program" node join --help | grep -q -e --moved && echo "can-move yes"
     own=$(digest "$program")
     echo "digest $own"
     sed -n "s/^$own /digest /p" $notes/package

@@ -45,10 +45,8 @@ pub enum Database {
 #[serde(deny_unknown_fields)]
 struct SettingsFile {
     sources: Vec<Value>,
-    #[serde(default)]
-    groups: Vec<String>,
-    #[serde(default)]
-    vars: Map<String, Value>,
+    groups: Option<Vec<String>>,
+    vars: Option<Map<String, Value>>,
 }
 
 impl Settings {
@@ -61,6 +59,8 @@ impl Settings {
             let hint = if has_tabs { "; indent with spaces, not tabs" } else { "" };
             format!("{line}expected YAML with a list of `sources`, and optionally `groups` and `vars`{hint}")
         })?;
+        let groups = groups.unwrap_or_default();
+        let vars = vars.unwrap_or_default();
         let sources =
             (1..).zip(&sources).map(|(at, it)| Source::parse(it, folder).map_err(|why| format!("source {at}: {why}")));
         let defaults = Host { name: "all".to_owned(), vars, ..Host::default() }

@@ -51,6 +51,7 @@ impl RuleWriter<'_> {
             rules.push(self.go_to(ChainName::Target, &is_caller));
         }
         rules.push(self.go_to(ChainName::Target, &format!("-i {BRIDGE_PREFIX}+")));
+        rules.extend(self.calls_to_containers());
         rules.push(self.deny_routed_strangers());
         rules
     }

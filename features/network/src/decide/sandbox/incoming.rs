@@ -1,4 +1,4 @@
-//! The calls to an app. Only this node and its peers in the private network reach it, at whatever port it listens.
+//! The calls to an app. Only the nodes reach it, at whatever port it listens.
 
 use super::verdict::ANY_MARK;
 use super::writer::{ChainName, RuleWriter, called_ports, sent_by};
@@ -15,7 +15,24 @@ const TUNNEL: &str = "regrow+";
 
 impl RuleWriter<'_> {
     pub(super) fn incoming(&self) -> Vec<Chain> {
-        vec![ChainName::Reply.chain(self.replies()), ChainName::Listener.chain(self.drop_foreign_listeners())]
+        vec![
+            ChainName::Reply.chain(self.replies()),
+            ChainName::Listener.chain(self.drop_foreign_listeners()),
+            ChainName::Caller.chain(self.allow_only_nodes()),
+        ]
+    }
+
+    /// Docker publishes the port of a container at the node's address, unless that is in the private network.
+    pub(super) fn calls_to_containers(&self) -> Vec<String> {
+        let mut rules = Vec::new();
+        for own in self.ports.iter().filter(|port| port.is_exposed && !port.is_published) {
+            let traffic = own.app.and_then(|app| self.apps.get(app));
+            if traffic.is_some_and(|it| !it.container_groups.is_empty() && !is_public(&it.firewall, own.port)) {
+                let sockets = self.socket(own.address, own.port);
+                rules.extend(sockets.iter().map(|socket| self.go_to(ChainName::Caller, socket)));
+            }
+        }
+        rules
     }
 
     /// Before version 28, Docker forwards the packets of a neighbour who has a route to the container.
@@ -37,13 +54,29 @@ impl RuleWriter<'_> {
         // The rules for names admit only containers that have the name.
         rules.extend(self.calls_by_name().map(|call| format!("{call} -j RETURN")));
         for (app, traffic) in &self.apps {
-            let ports = self.public_ports(app, &traffic.firewall).into_iter().flat_map(called_ports);
-            rules.extend(ports.map(|ports| self.go_to(ChainName::Allow, &format!("{ports} {}", sent_by(app)))));
+            let rule = |chain, ports: String| self.go_to(chain, &format!("{ports} {}", sent_by(app)));
+            let for_all = traffic.firewall.public_ports.iter().copied().flat_map(called_ports);
+            rules.extend(for_all.map(|ports| rule(ChainName::Allow, ports)));
+            let for_nodes = self.exposed_ports(app, &traffic.firewall).into_iter().flat_map(called_ports);
+            rules.extend(for_nodes.map(|ports| rule(ChainName::Caller, ports)));
         }
-        rules.push(self.go_to(ChainName::Deny, "-p tcp"));
-        // A mark would last, and this can be the packet of a tunnel that is newer than the rules.
-        rules.push("-j DROP".to_owned());
+        rules.extend(self.refuse());
         rules
+    }
+
+    fn allow_only_nodes(&self) -> Vec<String> {
+        let sandboxes = self.inputs.sandboxes;
+        if !sandboxes.knows_all_nodes {
+            return vec![self.go_to(ChainName::Allow, "")];
+        }
+        let nodes = sandboxes.node_addresses.iter().filter(|address| self.family.has(**address));
+        let allow = |address| self.go_to(ChainName::Allow, &format!("-m conntrack --ctorigsrc {address}"));
+        nodes.map(allow).chain(self.refuse()).collect()
+    }
+
+    /// A datagram gets no mark. The mark would last, and the packet can be that of a tunnel or a node that is newer than the rules.
+    fn refuse(&self) -> [String; 2] {
+        [self.go_to(ChainName::Deny, "-p tcp"), "-j DROP".to_owned()]
     }
 
     /// An app that has taken the port of another instance, or of the proxy, gets none of its connections.
@@ -63,13 +96,17 @@ impl RuleWriter<'_> {
         [owners, reserved].concat()
     }
 
-    /// Without the private network, the ports that other nodes call are open to all.
-    fn public_ports(&self, app: &Name, firewall: &Firewall) -> BTreeSet<Ports> {
-        let mut ports = firewall.public_ports.clone();
-        for own in self.ports.iter().filter(|port| port.app == Some(app) && port.is_public) {
+    /// The ports that other nodes call outside the private network.
+    fn exposed_ports(&self, app: &Name, firewall: &Firewall) -> BTreeSet<Ports> {
+        let mut ports = BTreeSet::new();
+        for own in self.ports.iter().filter(|port| port.app == Some(app) && port.is_exposed) {
             ports.insert(Ports::only(own.port));
             ports.extend(&firewall.node_ports);
         }
         ports
     }
+}
+
+fn is_public(firewall: &Firewall, port: u16) -> bool {
+    firewall.public_ports.iter().any(|ports| (ports.first..=ports.last).contains(&port))
 }

@@ -146,7 +146,7 @@ impl RuleWriter<'_> {
     }
 
     /// The matches for a port at an address; `None`: at any address of this node.
-    fn socket(&self, address: Option<IpAddr>, port: u16) -> Vec<String> {
+    pub(super) fn socket(&self, address: Option<IpAddr>, port: u16) -> Vec<String> {
         let host = match address {
             Some(address) if !self.family.has(address) => return Vec::new(),
             Some(address) => called_address(address),

@@ -43,6 +43,7 @@ pub(super) enum ChainName {
     OwnPort,
     Reply,
     Listener,
+    Caller,
     Allow,
     Deny,
 }

@@ -31,8 +31,6 @@ pub(super) struct AppBoundary<'a> {
 impl<'a> AppBoundary<'a> {
     pub(super) fn of(app: Deploy<'a>, release: &'a Release) -> AppBoundary<'a> {
         let view = app.view;
-        let is_preview_with_global_names = app.wanted.preview_of.is_some() && !release.settings.rules.local_names;
-        let prefix = app.wanted.spec.copy.as_ref().filter(|_| is_preview_with_global_names).unwrap_or(app.name);
         let apps = view.deploys.keys().chain(data::removed_apps(view).map(|removed| &removed.name));
         let routes = view.routes.iter().filter(|(name, _)| !app.owns(&Ref::new(Kind::Route, name)));
         let groups = view.groups.iter().filter(|(name, _)| !app.owns(&Ref::new(Kind::Group, name)));
@@ -40,7 +38,7 @@ impl<'a> AppBoundary<'a> {
             app,
             release,
             shared_objects: app.shared_objects(),
-            prefix: prefix.as_str(),
+            prefix: app.name.as_str(),
             other_apps: apps.filter(|name| *name != app.name).map(Name::as_str).collect(),
             other_domains: routes.flat_map(|(_, route)| &route.spec.domain).collect(),
             other_docker_names: groups.flat_map(|(_, group)| docker_names(&group.spec)).collect(),

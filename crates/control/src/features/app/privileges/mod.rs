@@ -59,7 +59,7 @@ impl Deploy<'_> {
             return Some(Privileges::new());
         };
         let named = parent.wanted.spec.previews.as_ref().and_then(|previews| previews.allow.clone());
-        let is_limited = parent.settings().rules.sandbox || parent.current().has_sandbox();
+        let is_limited = parent.settings().sandbox.is_on() || parent.current().has_sandbox();
         named.or_else(|| is_limited.then(Privileges::new))
     }
 }

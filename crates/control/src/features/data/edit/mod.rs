@@ -280,19 +280,15 @@ impl<'a> DataEdit<'a> {
 /// The settings that a removed app needs to find and open its data again.
 fn settings_for_return(app: App<'_>) -> AppSettings {
     let mut settings = if app.state.current.is_some() {
-        AppSettings { kept_names: app.current().kept_names(), ..app.current().settings.clone() }
+        app.current().settings.clone()
     } else {
         let earlier = super::removed_app(app.view, app.name).map(|removed| &removed.settings);
         let known = app.state.first_settings.as_ref().or(earlier).unwrap_or(&app.applied().settings);
-        let kept_names = earlier.map_or_else(|| app.applied().kept_names(), |earlier| earlier.kept_names.clone());
+        let kept_names = earlier.unwrap_or(&app.applied().settings).kept_names.clone();
         AppSettings { kept_names, ..known.clone() }
     };
     // An app that returns gets its default domain again, unless that was removed.
     settings.has_had_route &= settings.domains.is_empty();
     settings.domains.clear();
-    // Those from before a change of edition are still in the record that is removed now.
-    if settings.rules.release_variables {
-        settings.variables.get_or_insert_with(|| app.wanted.spec.environment.clone());
-    }
     settings
 }

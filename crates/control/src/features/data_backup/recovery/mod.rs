@@ -128,8 +128,8 @@ fn is_of_old_machines(key: &Key) -> bool {
         | Key::DesiredService(_)
         | Key::DesiredTemplate(_)
         | Key::DnsName(_)
-        | Key::Edition
         | Key::Event(_)
+        | Key::Format
         | Key::Group(_)
         | Key::Keyring
         | Key::Machines(_)

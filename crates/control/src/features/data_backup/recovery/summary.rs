@@ -2,9 +2,7 @@
 
 use super::super::restore::{BackupChoice, candidates, newest_usable};
 use super::super::slot::{self, DataSlot, is_gone};
-use crate::apply::edition;
 use crate::features::network;
-use regrow_model::app::Edition;
 use regrow_model::backup::BackupPlace;
 use regrow_model::spec::{Provider, TextOrSecret};
 use regrow_model::{InstanceId, Name, Standing, Time, View};
@@ -32,8 +30,6 @@ pub struct ClusterSummary {
     pub domains: BTreeSet<String>,
     /// Its slots with data.
     pub data: BTreeMap<InstanceId, OldData>,
-    /// Its edition.
-    pub edition: Edition,
     /// The UDP port of its private network, if that was on.
     pub private_port: Option<u16>,
 }
@@ -111,7 +107,6 @@ impl ClusterSummary {
             nodes: names.map(|name| (name.clone(), node(name))).collect(),
             domains: view.certificates.keys().map(ToString::to_string).collect(),
             data: slots.iter().map(old_data).collect(),
-            edition: edition::of_cluster(view),
             private_port: network::settings(view).map(|network| network.port),
             target,
         }

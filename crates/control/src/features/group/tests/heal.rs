@@ -157,7 +157,7 @@ fn what_never_started_on_a_node_that_is_gone_goes_to_another() {
     world.put(Record::Assignment(id("web-0"), Box::new(waiting)));
     let node = regrow_model::observed::Node::clone(&world.view.nodes[&name("n1")]);
     world.view.delete(&Key::Node(name("n1")));
-    world.put(Record::Node(name("n2"), node));
+    world.put(Record::Node(name("n2"), Box::new(node)));
     world.round(|_| Fate::Done);
     let next = &world.view.assignments[&id("web-0")];
     assert_eq!((next.node.as_str(), next.incarnation), ("n2", 3));

@@ -322,7 +322,7 @@ fn a_drain_keeps_a_group_spread() {
 fn a_fixed_port_moves_between_agents_of_one_machine() {
     let mut world = World::new();
     let neighbour = regrow_model::observed::Node::clone(&world.view.nodes[&name("n1")]);
-    world.put(regrow_model::key::Record::Node(name("n2"), neighbour));
+    world.put(regrow_model::key::Record::Node(name("n2"), Box::new(neighbour)));
     world.group("cron", json!({"size": 1, "service": null, "port": 8080}));
     world.pass(2 * SECOND);
     let node = world.places("cron");
@@ -416,6 +416,6 @@ fn the_restart_of_an_agent_moves_nothing() {
     let node = world.view.assignments[&id("web-1")].node.clone();
     let mut record = regrow_model::observed::Node::clone(&world.view.nodes[&node]);
     record.away = true;
-    world.put(regrow_model::key::Record::Node(node, record));
+    world.put(regrow_model::key::Record::Node(node, Box::new(record)));
     assert_eq!(lines(&world.plan()), "");
 }

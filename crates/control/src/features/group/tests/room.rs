@@ -20,7 +20,7 @@ fn add(world: &mut World, node: &str, memory_mib: u64) {
     world.node(node, json!({}));
     let capacity = Some(Resources { memory_mib, millicpus: 2_000 });
     let record = observed::Node { capacity, ..observed::Node::clone(&world.view.nodes[&name(node)]) };
-    world.put(Record::Node(name(node), record));
+    world.put(Record::Node(name(node), Box::new(record)));
 }
 
 fn count_on(world: &World, node: &str) -> usize {

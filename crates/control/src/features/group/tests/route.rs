@@ -50,7 +50,7 @@ fn drain_seconds(service: &str, reports: [Option<Report>; 2], fault: Option<Faul
     if fault == Some(Fault::WrongVerdict) {
         let lease = Node::clone(&world.view.nodes[&name("n2")]);
         world.cut_off("n2");
-        world.put(Record::Node(name("n2"), lease));
+        world.put(Record::Node(name("n2"), Box::new(lease)));
     }
     let stopped = (1..100).find(|_| {
         world.pass(Duration::from_secs(1));

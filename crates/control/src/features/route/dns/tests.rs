@@ -67,7 +67,7 @@ impl Site {
         self.world.view.delete(&Key::Member(node.clone()));
         let agent =
             observed::Node { address: address(number).to_string(), since: self.world.now, ..Default::default() };
-        self.world.put(Record::Node(node, agent));
+        self.world.put(Record::Node(node, Box::new(agent)));
     }
 
     fn start(&mut self, number: u8) {

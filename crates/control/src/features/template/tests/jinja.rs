@@ -19,7 +19,7 @@ fn cluster() -> Cluster {
     cluster.put(Record::DesiredService(name("my-db"), desired::Service { spec: spec::Service::default(), cause }));
     let node =
         Node { address: "10.0.0.7".to_owned(), version: "0.1.0".to_owned(), since: cluster.now, ..Node::default() };
-    cluster.put(Record::Node(name("n1"), node));
+    cluster.put(Record::Node(name("n1"), Box::new(node)));
     cluster.key("/proxy/a", Some("1"));
     cluster.key("/proxy/b/c", Some("2"));
     cluster.view.local.environment.insert("HOME".to_owned(), "/root".to_owned());

@@ -22,7 +22,7 @@ impl Fleet {
     fn new(count: usize, wave: u32) -> Fleet {
         let mut cluster = Cluster::new();
         let nodes: Vec<_> = (0..count).map(|number| (name(&format!("n{number}")), Local::default())).collect();
-        nodes.iter().for_each(|(node, _)| cluster.put(Record::Node(node.clone(), observed::Node::default())));
+        nodes.iter().for_each(|(node, _)| cluster.put(Record::Node(node.clone(), Box::default())));
         Fleet { cluster, nodes, wave, saw_bad: BTreeSet::new(), most_active: 0 }
     }
 
@@ -75,7 +75,7 @@ fn bad_files_reach_only_the_first_wave() {
 fn a_node_that_is_down_stops_the_wave_only_in_its_turn() {
     for (turn, loaded) in [(Turn::Queued, 3), (Turn::Active, 0)] {
         let (mut fleet, status) = (Fleet::new(3, 2), observed::Template { turn: Some(turn), ..Default::default() });
-        fleet.cluster.put(Record::Node(name("down"), observed::Node { away: true, ..Default::default() }));
+        fleet.cluster.put(Record::Node(name("down"), Box::new(observed::Node { away: true, ..Default::default() })));
         fleet.cluster.put(Record::Template(name("web"), name("down"), Box::new(status)));
         assert_eq!(fleet.apply("one"), loaded);
     }

@@ -127,7 +127,7 @@ fn loopback_or_password<'a>(mut nodes: impl Iterator<Item = &'a str>, wanted: &L
         (Some(address), None) => Err(Failure::new(
             Code::Refused,
             format!(
-                "servers on {address} need a password, because other machines can reach them; nothing was changed\n  give --config with a file that exists on every node and sets requirepass and masterauth, and the password in REGROW_REDIS_PASSWORD"
+                "servers on {address} need a password, because other machines can reach them; nothing was changed\n  give --config with a file on every node that the group id 65520 may read and that sets requirepass and masterauth, and the password in REGROW_REDIS_PASSWORD"
             ),
         )),
         _ => Ok(()),
@@ -146,7 +146,7 @@ fn addresses(serving: &[&str]) -> Result<Vec<Address>, Failure> {
 /// The spec file of the group. Each server has its own working folder on its node.
 fn group(name: &Name, count: u16, wanted: &Launch) -> Result<String, Failure> {
     let mut words = vec!["sh".to_owned(), "-c".to_owned()];
-    words.push("umask 077 && mkdir -p \"$0\" && cd \"$0\" && exec \"$@\"".to_owned());
+    words.push("umask 077 && cd \"$0\" && exec \"$@\"".to_owned());
     words.push(format!("{name}/${{INSTANCE}}"));
     words.push(plain(&wanted.program, wanted.program.components().count() > 1)?);
     if let Some(config) = &wanted.config {
@@ -170,6 +170,7 @@ groups:
     size: {count}
     provider: process
     port: {first}-{last}
+    data: [\"{name}/${{INSTANCE}}\"]
     command:
       - {}
     update: {{max_unavailable: 1, health_within: 1m}}

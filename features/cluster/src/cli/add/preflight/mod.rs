@@ -32,7 +32,7 @@ pub(super) struct NetworkFlags {
     /// The network in which the nodes reach each other, such as 10.0.0.0/24. Default: the addresses that ssh connects to
     #[arg(long, value_name = "CIDR")]
     pub(super) network: Option<IpNet>,
-    /// Whether to add rules to ufw and firewalld. Default: `open` in edition 2, if you confirm the plan or give --yes
+    /// Whether to add rules to ufw and firewalld. Default: `open`, if you confirm the plan or give --yes
     #[arg(long, value_enum)]
     firewall: Option<FirewallPolicy>,
     /// Do not test the ports between the machines
@@ -98,13 +98,12 @@ impl<'a> Preflight<'a> {
             known.all(|address| machine.addresses.contains(&address))
         };
         let adds_addresses = machines.iter().any(|remote| !is_in_place(&remote.machine));
-        let is_careful = network.is_strict() && adds_addresses;
         let opens_firewalls = match flags.firewall {
             Some(policy) => policy == FirewallPolicy::Open,
-            None => is_careful && ssh.has_consent(),
+            None => adds_addresses && ssh.has_consent(),
         };
         let mut preflight = Preflight { flags, destination, network, opens_firewalls, other_nodes: BTreeMap::new() };
-        if opens_firewalls || is_careful {
+        if opens_firewalls || adds_addresses {
             preflight.log_in_to_other_nodes(ssh, &machines).await;
         }
         if network.private_port.is_some() {
@@ -189,8 +188,7 @@ impl CheckedNetwork<'_> {
     }
 
     async fn test(&self, stage: Stage) -> Result<(), Failure> {
-        let Preflight { flags, network, .. } = self.preflight;
-        if flags.no_port_check {
+        if self.preflight.flags.no_port_check {
             return Ok(());
         }
         let (between_nodes, for_visitors) =
@@ -200,10 +198,6 @@ impl CheckedNetwork<'_> {
         }
         let problems = String::from_iter(between_nodes?.iter().map(|problem| format!("\n  {problem}")));
         if problems.is_empty() {
-            return Ok(());
-        }
-        if !network.is_strict() {
-            say(format!("Warning: ports between the nodes are closed:{problems}"));
             return Ok(());
         }
         let state = match stage {

@@ -108,13 +108,13 @@ impl Restore {
             destination
         };
 
-        let network = ClusterNetwork { edition: cluster.edition, private_port: cluster.private_port };
+        let network = ClusterNetwork { private_port: cluster.private_port };
         let machines = remotes.iter_mut().collect();
         let preflight = Preflight::begin(&self.network, &self.flags, &destination, network, machines).await?;
         let planner = Planner { network: self.network.network, ..Planner::default() };
         let (mut candidates, mut failures) =
             plan(as_successors(requests, remotes, cluster), planner, &destination, &packages).await;
-        failures.extend(programs::plan(&mut candidates, &destination, &packages.release, network.is_strict()).await?);
+        failures.extend(programs::plan(&mut candidates, &destination, &packages.release).await?);
         combined("not all machines can become nodes, so nothing was restored", &failures)?;
         print(&report::backups(&lost.search, &source.location, now()))?;
         show(&candidates, &destination, "restores the store")?;

@@ -111,7 +111,7 @@ fn facts(AppSources { app, status, .. }: AppSources<'_>) -> Markup {
         }
         div.row { a href=(Tab::Data.url(name)) { "Last backup" } span { (summary::last_backup(status, app)) } }
     };
-    card("At a glance", html! { "edition " (app.edition) }, rows)
+    card("At a glance", html! {}, rows)
 }
 
 fn events(AppSources { viewer, snapshot, app, .. }: AppSources<'_>) -> Markup {

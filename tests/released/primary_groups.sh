@@ -1,5 +1,5 @@
 #!/bin/bash
-# On a store of release 0.1.0, watches and primary groups begin only after their confirmation. A later store needs none.
+# Release 0.1.0 ignored the primary groups of LDAP. On its store they give a role only after a plan has shown that.
 # shellcheck source=tests/support/lib.sh
 . "$REPOSITORY/tests/support/lib.sh"
 
@@ -13,7 +13,7 @@ database mdb
 directory ldap
 suffix o=shop
 END
-mkdir ldap services
+mkdir ldap
 slapadd -q -f slapd.conf <<'END'
 dn: o=shop
 objectClass: organization
@@ -30,34 +30,21 @@ uid: ann
 gidNumber: 10
 END
 start 1 slapd slapd -d 0 -f slapd.conf -h ldap://127.0.0.1
-echo '{"watches": [{"type": "services", "args": ["touch", "'"$PWD"'/handled"]}]}' >services/watch.json
 role() { regrow access ls --all --json | jq -r '.[0].role'; }
 run() {
-    start 1 n1 regrow agent --node alpha --master-key master.key --services services
+    start 1 n1 regrow agent --node alpha --master-key master.key
     soon regrow node ls
 }
 
 tar -xzf "$REPOSITORY/tests/released/store-7c67dd9.tar.gz"
 mv data n1
 run
+soon is 16 regrow kv get /regrow/format
 echo '{cluster: shop, access: {ldap: {url: "ldap://127.0.0.1", base: o=shop, groups: {wheel: admin}}}}' >regrow.yaml
 regrow apply
-stop TERM n1
-: >n1.log
-run
-soon grep 'regrow node confirm watches' n1.log
+# The recorded store has no directory, so this makes the new one a part of the old records.
+ETCDCTL_API=3 etcdctl --endpoints 127.0.0.1:2379 del /regrow/format
+soon regrow kv get /regrow/format
 soon is null role
-for permission in watches primary-groups; do has "node confirm $permission" exits '0|1' regrow doctor; done
-
-is '["watches"]' eval 'regrow node confirm primary-groups --json | jq -c'
+has 'primary_groups: false' regrow apply
 is admin role
-exits 1 test -e handled
-has 'Nothing waits' regrow node confirm watches
-soon test -e handled
-
-echo '--- a stopped cluster of a later release, which wrote no list'
-ETCDCTL_API=3 is 1 etcdctl --endpoints 127.0.0.1:2379 del /regrow/access/unconfirmed
-regrow down
-wait "$(<n1.pid)"
-run
-has 'Nothing waits' regrow node confirm

@@ -1,0 +1,106 @@
+//! The changes of release 0.4.0 that concern one cluster. `CHANGELOG.md` has them all.
+
+use super::super::{Records, below};
+use super::{CLUSTER, DATA, DEPLOYS, EDITION, Form, RELEASES, STATES, ignores_primary_groups, is_unconfirmed};
+use serde_json::Value;
+use std::collections::BTreeSet;
+
+const GROUPS: &str = "/regrow/desired/group/";
+const DEFAULT_NETWORK: &str = "/regrow/desired/network";
+/// Most objects that one line names.
+const NAMES_MAX: usize = 10;
+
+pub(in crate::migration) fn notices(records: &Records) -> Vec<String> {
+    let apps = BTreeSet::from_iter(below(records, DEPLOYS).into_iter().map(|(app, _)| app));
+    let first_apps = BTreeSet::from_iter(apps.iter().copied().filter(|app| has_first_edition(records, app)));
+    let is_first_cluster = records.get(EDITION).is_none_or(|edition| *edition == 1);
+
+    let mut lines = vec![
+        "scripts and specs: remove `edition` and `--edition`; `deploy back` is `rollback`, `deploy rm` is `app rm`, \
+         and Serf's commands need `serf`"
+            .to_owned(),
+        "on a node without TLS keys, other users of the machine reach the store only with `local-users: keys`"
+            .to_owned(),
+    ];
+    lines.extend(about(
+        "deploy",
+        &apps,
+        "no deploy, commit or rollback is carried out until the last node is upgraded",
+    ));
+    lines.extend(about(
+        "deploy",
+        &first_apps,
+        "edition 1: it keeps its names, and gets no sandbox until you agree; from its next release on, its routes buffer \
+         requests, and new instances must work",
+    ));
+    if is_first_cluster {
+        lines
+            .push("new apps run in a sandbox, and the next `apply` makes the spec's routes buffer requests".to_owned());
+    }
+    lines.extend(about(
+        "group",
+        &groups_without_user(records),
+        "the next `apply` restarts it as an unprivileged user, unless you add `user: root`",
+    ));
+    let scripts = records.get(CLUSTER).and_then(|cluster| cluster["scripts"].as_object());
+    if scripts.is_some_and(|scripts| scripts.values().any(|folder| folder["user"].is_null())) {
+        lines.push(
+            "after the next `apply`, scripts run as an unprivileged user, unless you add `user: root`".to_owned(),
+        );
+    }
+    if !has_private_network(records) {
+        lines.extend(about(
+            "deploy",
+            &(&apps - &first_apps),
+            "only nodes reach the ports of its sandbox; other hosts need a route or `firewall.public_ports`",
+        ));
+    }
+    let has_backup_settings = records.get(CLUSTER).is_some_and(|cluster| cluster["backups"].is_object());
+    if !has_backup_settings && (is_first_cluster || !first_apps.is_empty()) {
+        let slots = below(records, DATA).into_iter().map(|(slot, _)| slot).collect();
+        lines.extend(about("instance", &slots, "the data is backed up each hour, which takes room on another node"));
+    }
+    if ignores_primary_groups(records) {
+        lines.push(
+            "primary groups of LDAP give a role after the next `apply`, unless it has `primary_groups: false`"
+                .to_owned(),
+        );
+    }
+    if is_unconfirmed(records, "watches") {
+        lines.push("the `watches` in each node's folder of --services run without a confirmation".to_owned());
+    }
+    lines
+}
+
+/// Those of the cluster's spec that run as the agent's user.
+fn groups_without_user(records: &Records) -> BTreeSet<&str> {
+    let released = below(records, RELEASES).into_iter().filter_map(|(_, release)| release["objects"].as_object());
+    let of_apps = BTreeSet::from_iter(released.flatten().filter_map(|(object, _)| object.strip_prefix("group/")));
+    let has_no_user =
+        |spec: &Value| spec["user"].is_null() && spec["provider"] != "docker" && spec["app_sandbox"].is_null();
+    let groups = below(records, GROUPS).into_iter().filter(|(_, group)| has_no_user(&group["spec"]));
+    groups.map(|(name, _)| name).filter(|name| !of_apps.contains(name)).collect()
+}
+
+fn has_private_network(records: &Records) -> bool {
+    match records.get(CLUSTER) {
+        Some(cluster) => cluster["network"]["private"] == true,
+        None => records.contains_key(DEFAULT_NETWORK),
+    }
+}
+
+fn has_first_edition(records: &Records, app: &str) -> bool {
+    let current = records.get(&format!("{STATES}{app}")).and_then(|state| state["current"]["release"].as_str());
+    let release: Option<&Value> = current.and_then(|id| records.get(&format!("{RELEASES}{app}/{id}")));
+    release.is_some_and(|release| Form::of(&release["settings"]) == Form::FirstEdition)
+}
+
+/// `None`: the change concerns no object.
+fn about(kind: &str, names: &BTreeSet<&str>, change: &str) -> Option<String> {
+    let shown = Vec::from_iter(names.iter().take(NAMES_MAX).map(|name| format!("{kind}/{name}")));
+    let more = match names.len() - shown.len() {
+        0 => String::new(),
+        count => format!(" and {count} more"),
+    };
+    (!shown.is_empty()).then(|| format!("{}{more}: {change}", shown.join(", ")))
+}
