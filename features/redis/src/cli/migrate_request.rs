@@ -115,13 +115,15 @@ pub(super) async fn hand_over(folder: &Path, request: &Request) -> Result<Option
     let _ = fs::remove_file(&answer);
     put(&path, request)?;
     loop {
+        // First, because the process can respond and exit between the two looks.
+        let is_running = running(folder)?;
         if let Ok(bytes) = fs::read(&answer)
             && let Ok(said) = serde_json::from_slice(&bytes)
         {
             let _ = fs::remove_file(&answer);
             return Ok(Some(said));
         }
-        if !running(folder)? {
+        if !is_running {
             let _ = fs::remove_file(&path);
             return Err(MigrateError::Stopped);
         }
