@@ -62,12 +62,12 @@ fn unprivileged() -> User {
         dir: "/nonexistent".into(),
         shell: "/bin/sh".into(),
     };
-    let (uid, gid) = (Uid::effective(), Gid::effective());
+    let uid = Uid::effective();
     if uid.is_root() {
         return without_account;
     }
     let account = User::from_uid(uid).ok().flatten();
-    User { uid, gid, ..account.unwrap_or(without_account) }
+    User { uid, gid: Gid::effective(), ..account.unwrap_or(without_account) }
 }
 
 fn group(name: &str) -> Result<Gid, WorldError> {

@@ -1,6 +1,6 @@
 //! `/api/program-files/{sha256}`, by which nodes get a pinned file. An empty response to `POST` means: ask again, it is on its way.
 
-use crate::cache::{FileCache, Progress};
+use crate::cache::{DownloadProgress, FileCache};
 use crate::catalog::PinnedFile;
 use crate::downloads::Downloads;
 use axum::Json;
@@ -22,15 +22,15 @@ const WAIT_MAX: Duration = Duration::from_secs(20);
 
 /// A control node's state with regard to one file.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Offer {
-    pub(crate) progress: Progress,
+pub(crate) struct DownloadStatus {
+    pub(crate) progress: DownloadProgress,
     pub(crate) is_leader: bool,
 }
 
-impl Offer {
-    pub(crate) async fn of(agent: &Agent, file: &PinnedFile) -> Offer {
+impl DownloadStatus {
+    pub(crate) async fn of(agent: &Agent, file: &PinnedFile) -> DownloadStatus {
         let is_leader = agent.inspect(|reconciler| reconciler.leads()).await.unwrap_or_default();
-        Offer { progress: FileCache::in_data(&agent.data).progress(file), is_leader }
+        DownloadStatus { progress: FileCache::in_data(&agent.data).progress(file), is_leader }
     }
 }
 
@@ -48,8 +48,8 @@ fn pinned(sha256: &str) -> Result<PinnedFile, AgentError> {
     PinnedFile::with_checksum(sha256).ok_or_else(unknown)
 }
 
-async fn offer(State(agent): State<Agent>, Path(sha256): Path<String>) -> Result<Json<Offer>, Refusal> {
-    Ok(Json(Offer::of(&agent, &pinned(&sha256)?).await))
+async fn offer(State(agent): State<Agent>, Path(sha256): Path<String>) -> Result<Json<DownloadStatus>, Refusal> {
+    Ok(Json(DownloadStatus::of(&agent, &pinned(&sha256)?).await))
 }
 
 async fn send(State(agent): State<Agent>, Path(sha256): Path<String>) -> Result<Body, Refusal> {

@@ -26,7 +26,7 @@ pub(crate) struct FileCache(PathBuf);
 /// How far a node is with a file, the furthest first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Progress {
+pub(crate) enum DownloadProgress {
     Complete,
     /// The download is under way, or has failed.
     Begun,
@@ -57,13 +57,13 @@ impl FileCache {
         &self.0
     }
 
-    pub(crate) fn progress(&self, file: &PinnedFile) -> Progress {
+    pub(crate) fn progress(&self, file: &PinnedFile) -> DownloadProgress {
         if self.path(file).exists() {
-            Progress::Complete
+            DownloadProgress::Complete
         } else if self.0.join(file.sha256).exists() {
-            Progress::Begun
+            DownloadProgress::Begun
         } else {
-            Progress::Missing
+            DownloadProgress::Missing
         }
     }
 

@@ -1,6 +1,6 @@
 //! Chooses the control nodes that a node asks for a pinned file.
 
-use crate::api::{FILES, Offer};
+use crate::api::{DownloadStatus, FILES};
 use crate::catalog::PinnedFile;
 use regrow_agent::{Agent, other_agents};
 use regrow_client::connection::Client;
@@ -18,7 +18,7 @@ pub(crate) async fn of(agent: &Agent, file: &PinnedFile) -> Vec<Name> {
     let ask = async |node: Name, client: Option<Client>| {
         let offer = match client {
             Some(client) => client.get(path).await.map_err(other_agents::refused)?,
-            None => Offer::of(agent, file).await,
+            None => DownloadStatus::of(agent, file).await,
         };
         Ok((node, offer))
     };
@@ -33,7 +33,7 @@ fn control_urls(view: &View) -> BTreeMap<Name, Result<String, String>> {
 
 /// All nodes arrive at the same order, so one of them downloads the file. That is not the leader, which keeps a copy of what
 /// it asks for. So the file outlasts the failure of either.
-fn best_first(offers: BTreeMap<Name, Offer>) -> Vec<Name> {
+fn best_first(offers: BTreeMap<Name, DownloadStatus>) -> Vec<Name> {
     let mut offers = Vec::from_iter(offers);
     offers.sort_by_key(|(_, offer)| (offer.progress, offer.is_leader));
     offers.into_iter().map(|(node, _)| node).collect()
@@ -42,12 +42,12 @@ fn best_first(offers: BTreeMap<Name, Offer>) -> Vec<Name> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cache::Progress::{self, Begun, Complete, Missing};
+    use crate::cache::DownloadProgress::{self, Begun, Complete, Missing};
 
     /// The order of the nodes `a`, `b` and `c`, of which `a` leads.
-    fn order(progress: [Progress; 3]) -> String {
-        let offer = |(node, progress): (&str, Progress)| {
-            (node.parse().expect("a name"), Offer { progress, is_leader: node == "a" })
+    fn order(progress: [DownloadProgress; 3]) -> String {
+        let offer = |(node, progress): (&str, DownloadProgress)| {
+            (node.parse().expect("a name"), DownloadStatus { progress, is_leader: node == "a" })
         };
         let offers = ["a", "b", "c"].into_iter().zip(progress).map(offer).collect();
         best_first(offers).iter().map(Name::as_str).collect()

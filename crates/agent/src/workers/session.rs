@@ -81,7 +81,8 @@ async fn serve(
         Err(error) = answer_pings(&mut reader, outbox) => return Err(error),
     };
     let has_long_lease = lease.seconds > LEASE_SECONDS;
-    let (lease, lease_seconds) = (lease.id, lease.seconds.try_into().unwrap_or(u16::MAX));
+    let lease_seconds = lease.seconds.try_into().unwrap_or(u16::MAX);
+    let lease = lease.id;
     let (control, etcd) = (workers.agent.node.clone(), workers.etcd.clone());
     outbox.send(ToWorker::Welcome { control, etcd, lease_seconds, wants_one_way_pings: has_long_lease })?;
     let (context, (end, ended)) = (context.clone(), oneshot::channel());
