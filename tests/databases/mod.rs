@@ -170,7 +170,7 @@ mod long {
 
     #[test]
     fn the_databases_of_the_last_release_are_upgraded_under_writes() {
-        needs!(MACHINES, Installed("patroni"), Installed("released-channel"));
+        needs!(MACHINES, Installed("patroni"), Installed("released-channel"), "busybox", "git", "wrk");
         let (old, channel, python) = (build(FOURTH), installed("released-channel"), python());
         let variables = [("OLD", old.as_ref()), ("OLD_CHANNEL", channel.as_ref()), ("PYTHON", python.as_ref())];
         run_with_mirror("released.sh", 4, &[], &variables);

@@ -1,5 +1,5 @@
 #!/bin/bash
-# In a cluster without the private network, every node reaches a sandboxed process and container, and the stranger on host 4 does not.
+# In a cluster without the private network, every node reaches the processes and containers, and the stranger on host 4 does not.
 # shellcheck source=tests/network/lib.sh disable=SC2016
 . "$REPOSITORY/tests/network/lib.sh"
 
@@ -45,3 +45,35 @@ fetch 4 "$(endpoints shop-published)"
 echo 'firewall: {public_ports: [20000-20099]}' >>shop/regrow.yaml
 regrow deploy -C shop
 soon fetch 4 "$(endpoints shop-process)"
+
+echo "--- the groups of the cluster's spec, and an app without a sandbox"
+cat >regrow.yaml <<'END'
+cluster: prod
+groups:
+  drawn: &server {command: [python3, -m, http.server, "${PORT}"], check: /, placement: {nodes: [n2]}, drain: 0s}
+  fixed: {<<: *server, port: 8081}
+  boxed: {<<: *server, provider: docker, image: "box:1", init: true, port: 8000}
+  door: {<<: *server, port: 8082, public: true}
+END
+regrow apply --wait 1m
+mkdir blog
+printf 'app: blog\nsandbox: false\ngroups:\n' >blog/regrow.yaml
+grep drawn: regrow.yaml >>blog/regrow.yaml
+regrow deploy -C blog
+on 2 ip address add 10.77.0.22/24 dev eth0
+for group in drawn fixed boxed blog-drawn; do
+    endpoint=$(endpoints $group)
+    for host in 1 2; do fetch $host "$endpoint"; done
+    exits '7|28' fetch 4 "$endpoint"
+done
+exits '7|28' fetch 4 10.77.0.22:8081
+fetch 4 10.77.0.2:8082
+regrow shell boxed -- python3 -c 'import urllib.request as r; r.urlopen("http://10.77.0.2:8081", timeout=5)'
+
+echo "--- the key restarts nothing"
+pids=$(group_pids fixed && group_pids door)
+sed -i 's/, public: true//; s/port: 8081/&, public: true/' regrow.yaml
+regrow apply --wait 1m
+soon fetch 4 10.77.0.2:8081
+soon exits '7|28' fetch 4 10.77.0.2:8082
+is "$pids" eval 'group_pids fixed && group_pids door'

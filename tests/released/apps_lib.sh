@@ -114,8 +114,8 @@ check_new_releases() {
     lacks 'app (site|wiki) runs without' exits '0|1' regrow doctor
 }
 
-page() { # APP
-    curl -fsSk "https://$1.localhost" | xargs
+page() { # APP: from the proxy of this host, or of the node at ENTRY
+    curl -fsSk --connect-to "::${ENTRY-}:" "https://$1.localhost" | xargs
 }
 
 adopted() { # The instances whose data has an identity

@@ -58,15 +58,3 @@ authority() { # HOST SECONDS [SETTINGS]: pebble, with certificates that last so 
 orders() {
     grep -c 'Added order' pebble.log || true
 }
-
-start_load() { # HOST NAME URL: a few requests a second on each connection, which leaves processor time to other tests
-    echo 'function delay() return 100 end' >pace.lua
-    start "$1" "$2" wrk -t1 -c4 -d30m --timeout 40s -s pace.lua "$3"
-}
-
-end_load() { # NAME: fails if a request has
-    stop INT "$1"
-    cat "$1.log"
-    has '[1-9][0-9]+ requests in' cat "$1.log"
-    exits 1 grep -E 'Socket errors|Non-2xx' "$1.log"
-}

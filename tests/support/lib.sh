@@ -79,6 +79,18 @@ all_events() { # FLAG…: `regrow events` alone shows only the last 100
     regrow events --last 10000 "$@"
 }
 
+start_load() { # HOST NAME URL: a few requests a second on each connection, which leaves processor time to other tests
+    echo 'function delay() return 100 end' >pace.lua
+    start "$1" "$2" wrk -t1 -c4 -d30m --timeout 40s -s pace.lua "$3"
+}
+
+end_load() { # NAME: fails if a request has
+    stop INT "$1"
+    cat "$1.log"
+    has '[1-9][0-9]+ requests in' cat "$1.log"
+    exits 1 grep -E 'Socket errors|Non-2xx' "$1.log"
+}
+
 moto() { # An emulator of AWS on this host's port 5000, and variables that point clients at it and away from any real metadata service
     export AWS_ENDPOINT_URL=http://127.0.0.1:5000 AWS_ACCESS_KEY_ID=testing AWS_SECRET_ACCESS_KEY=testing
     export AWS_DEFAULT_REGION=us-east-1 AWS_EC2_METADATA_DISABLED=true

@@ -45,6 +45,7 @@ impl Daemon {
                 incarnation: self.incarnation,
                 workload,
                 listen: None,
+                closed_port: None,
                 data: None,
                 at_most_once: false,
             })

@@ -38,6 +38,9 @@ pub enum Action {
         /// Where it will serve; refused as [`crate::observed::WorldErrorKind::PortInUse`] when taken. `None`: it
         /// serves on no port that Regrow gave.
         listen: Option<(String, u16)>,
+        /// It starts only when the node's firewall keeps strangers from this port.
+        #[serde(skip)]
+        closed_port: Option<u16>,
         /// Its data, which is checked again: the node may have rebooted since it was prepared.
         #[serde(skip)]
         data: Option<Box<DataCheck>>,

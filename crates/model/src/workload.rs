@@ -166,6 +166,7 @@ impl desired::Group {
             app_sandbox,
             sandbox: _,
             shared_with: _,
+            public: _,
             // These are its `container_settings`.
             shm_size: _,
             tmpfs: _,
@@ -263,6 +264,7 @@ impl desired::Group {
             sysctls: kept.sysctls,
             extra_hosts: kept.extra_hosts,
             shared_with: newest.shared_with,
+            public: newest.public,
             size: newest.size,
             placement: newest.placement,
             needs: newest.needs,

@@ -111,12 +111,12 @@ impl LocalNode {
                 Ok(datasets) => Outcome::DataPrepared { datasets },
                 Err(error) => failed(None, error),
             },
-            Action::Start { instance, incarnation, workload, listen, data, at_most_once } => {
+            Action::Start { instance, incarnation, workload, listen, closed_port, data, at_most_once } => {
                 if *at_most_once && let Some(outcome) = providers.earlier_start(instance, *incarnation, workload).await
                 {
                     return outcome;
                 }
-                providers.start(instance, *incarnation, workload, listen.as_ref(), data.as_deref()).await
+                providers.start(instance, *incarnation, workload, listen.as_ref(), *closed_port, data.as_deref()).await
             }
             Action::Stop { instance, incarnation, signal, grace } => {
                 providers.stop(instance, *incarnation, signal, *grace).await

@@ -54,8 +54,8 @@ pub(crate) fn translate(service: &Node, group: &mut Value) {
     group["extra_ports"] = json!(Vec::from_iter(extra_ports));
     if main.address.is_none() {
         ports.differs(
-            "This is less open than with Compose: Regrow publishes ports only at the node's address, which is 127.0.0.1 \
-             on a single machine and the private one in a private network. For all addresses, add `host_address: 0.0.0.0`.",
+            "This is less open than with Compose: only the nodes reach this port, at the node's address, which is 127.0.0.1 \
+             on a single machine and the private one in a private network. For all hosts, add `host_address: 0.0.0.0`.",
         );
     }
     if !main.udp && all.iter().any(|other| other.inside != main.inside) && group["environment"].get("PORT").is_none() {

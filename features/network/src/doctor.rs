@@ -43,7 +43,9 @@ pub(crate) async fn findings(network: Arc<Network>) -> Vec<Finding> {
 
 fn sandboxes(network: &Network) -> Option<Finding> {
     let why = network.agent.world.links().firewall.problem()?;
-    Some(Finding::problem(format!("cannot close the ports of sandboxes, so none starts here: {why}")))
+    Some(Finding::problem(format!(
+        "cannot close ports, so no instance with a sandbox or a closed port starts here: {why}"
+    )))
 }
 
 fn names(network: &Network) -> Option<Finding> {

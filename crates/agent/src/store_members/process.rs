@@ -268,6 +268,7 @@ impl Inner {
             incarnation: self.incarnation + 1,
             workload: Box::new(Workload::Process(process)),
             listen: None,
+            closed_port: None,
             data: None,
             at_most_once: false,
         };

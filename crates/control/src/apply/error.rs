@@ -152,6 +152,17 @@ pub enum OrderError {
          add `user: root` to keep it so, or `user: unprivileged` to restart it as that user"
     )]
     DataOfRoot(Name),
+    /// A fixed port is open to all hosts, and the spec does not say whether it should be.
+    #[error(
+        "any host can connect to port {port} of group/{group}, and its spec has no `public`; nothing was changed\n  \
+         add `public: true` to keep it so, or `public: false` to admit only the nodes"
+    )]
+    OpenPort {
+        /// The group.
+        group: Name,
+        /// Its port on the nodes.
+        port: u16,
+    },
     /// The spec is another cluster's: it would stop all that this one runs. The caller's fault, if it was not meant.
     #[error(
         "the spec is for cluster `{wanted}`, but this agent runs cluster `{cluster}`; nothing was changed\n  \

@@ -10,6 +10,7 @@ pub(crate) mod difference;
 mod error;
 pub(crate) mod node;
 mod order;
+mod ports;
 mod resolve;
 pub(crate) mod resolved;
 mod store;
@@ -57,6 +58,7 @@ pub fn same_cluster(view: &View, resolved: &Resolved) -> Result<(), OrderError> 
 pub fn check(view: &View, resolved: &Resolved) -> Result<(), OrderError> {
     app::settings::check(view, resolved)?;
     user::check(view, resolved)?;
+    ports::check(view, resolved)?;
     route::check_spec(view, resolved)?;
     network::check_spec(view, resolved)?;
     Ok(secret::check(view, resolved)?)
@@ -64,12 +66,15 @@ pub fn check(view: &View, resolved: &Resolved) -> Result<(), OrderError> {
 
 /// Refuses the changes that must wait for the end of an upgrade.
 ///
-/// A removed app would leave its data without the app's names, and the previous release lacks the unprivileged user.
+/// A removed app would leave its data without the app's names, and the previous release lacks the unprivileged user
+/// and `public`.
 pub(crate) fn fits_format(view: &View, recorded: &Recorded) -> Result<(), UnfinishedUpgrade> {
     let is_unknown = |user: &Option<String>| user.as_deref() == Some(UNPRIVILEGED_USER) && format::has_old_agent(view);
     let must_wait = |change: &Change| match change {
         Change::Delete(Key::DesiredDeploy(_)) => true,
-        Change::Put(Record::DesiredGroup(_, group)) => is_unknown(&group.spec.user),
+        Change::Put(Record::DesiredGroup(_, group)) => {
+            is_unknown(&group.spec.user) || group.spec.public.is_some() && format::has_old_agent(view)
+        }
         Change::Put(Record::Cluster(cluster)) => cluster.scripts.values().any(|scripts| is_unknown(&scripts.user)),
         _ => false,
     };
@@ -94,7 +99,10 @@ pub fn apply(view: &View, resolved: &Resolved, cause: &CauseId, now: Time) -> Ap
     for (object, definition) in &mut definitions {
         match definition {
             Definition::Route(route) => route.apply_defaults(),
-            Definition::Group { spec, .. } => user::of_group(view, resolved, &object.name, spec),
+            Definition::Group { spec, .. } => {
+                user::of_group(view, resolved, &object.name, spec);
+                ports::of_group(view, resolved, &object.name, spec);
+            }
             _ => {}
         }
         define::keep_folder(view, &object.name, definition);

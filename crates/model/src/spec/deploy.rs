@@ -110,7 +110,7 @@ pub struct Previews {
     #[serde(default = "default_previews_max")]
     #[schemars(range(min = 1, max = 100))]
     pub max: u32,
-    /// The privileges that a branch's spec may use. Default: none if the app runs in a sandbox, and otherwise all.
+    /// The privileges that a branch's spec may use. Default: none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub allow: Option<crate::app::Privileges>,
 }

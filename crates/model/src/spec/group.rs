@@ -111,6 +111,10 @@ pub struct Group {
     /// With `provider: docker`, the port inside the container; `host_port` is the node's.
     #[serde(default)]
     pub port: Ports,
+    /// Whether hosts that are no nodes may connect to its ports. Default in the cluster's spec: false; in an app without a
+    /// sandbox: true for a fixed port. A change restarts nothing. A sandbox has `firewall.public_ports` instead.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub public: Option<bool>,
     /// With `provider: docker`, the node's port that leads to `port`: fixed or a range, as `port` is for processes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub host_port: Option<Ports>,

@@ -70,6 +70,7 @@ impl Providers {
         incarnation: u64,
         workload: &Workload,
         listen: Option<&(String, u16)>,
+        closed_port: Option<u16>,
         data: Option<&DataCheck>,
     ) -> Outcome {
         let (mut workload, id, reader, memory) =
@@ -77,6 +78,12 @@ impl Providers {
         let cannot = |why: WorldError| failed(None, error(why.kind, format!("cannot start {instance}: {why}")));
         // Its assignment keeps its rules in the firewall, so the lease can end at once.
         if let Err(why) = self.links.open_for_instance(&instance.group, &mut workload).await
+            && !matches!(self.running(instance, incarnation), Ok(Some(_)))
+        {
+            return cannot(why);
+        }
+        if let Some(port) = closed_port
+            && let Err(why) = self.links.firewall.wait_until_closed(port).await
             && !matches!(self.running(instance, incarnation), Ok(Some(_)))
         {
             return cannot(why);

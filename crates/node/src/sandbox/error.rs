@@ -1,4 +1,4 @@
-//! The reasons why a process gets no sandbox.
+//! The reasons why a process gets no sandbox, or no closed port.
 
 use crate::error::{error, kind_of};
 use regrow_model::observed::{WorldError, WorldErrorKind};
@@ -13,8 +13,8 @@ pub(crate) enum SandboxError {
     NotRoot,
     #[error("cannot close the ports of its sandbox: {0}")]
     Firewall(String),
-    #[error("the ports of its sandbox were not closed in time; see `regrow doctor`")]
-    FirewallTimeout,
+    #[error("cannot close its port to strangers: {0}. To leave it open, give the group `public: true`")]
+    OpenPort(String),
     #[error("a sandbox needs the files of a release, and this command belongs to none")]
     NoRelease,
     #[error("the link {} may be the app's own, and could lead out of its sandbox; remove it, or use a bind mount", .0.display())]
@@ -27,7 +27,7 @@ impl From<SandboxError> for WorldError {
     fn from(refusal: SandboxError) -> WorldError {
         let kind = match &refusal {
             SandboxError::NotRoot | SandboxError::UntrustedLink(_) => WorldErrorKind::Permission,
-            SandboxError::Firewall(_) | SandboxError::FirewallTimeout => WorldErrorKind::Other,
+            SandboxError::Firewall(_) | SandboxError::OpenPort(_) => WorldErrorKind::Other,
             SandboxError::NoRelease => WorldErrorKind::NotFound,
             SandboxError::System { error, .. } => kind_of(error),
         };

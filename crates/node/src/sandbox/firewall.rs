@@ -1,10 +1,10 @@
-//! A sandboxed program starts only when the node's firewall has its rules. The feature `network` loads them.
+//! A program with a sandbox or a closed port starts only when the node's firewall has its rules. The feature `network` loads them.
 
 use super::error::SandboxError;
 use regrow_model::observed::WorldError;
 use regrow_model::sandbox::AppTraffic;
 use regrow_model::{Name, Workload};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::sync::watch;
@@ -37,6 +37,8 @@ pub struct FirewallLease {
 struct FirewallState {
     /// The traffic that the kernel allows to each app.
     loaded: BTreeMap<Name, AppTraffic>,
+    /// The ports of instances without a sandbox that only nodes reach.
+    closed_ports: BTreeSet<u16>,
     /// Why the last load has failed.
     problem: Option<String>,
 }
@@ -50,19 +52,9 @@ impl SandboxFirewall {
         let lease = FirewallLease { id: self.next_id.fetch_add(1, Ordering::Relaxed), leases: self.leases.clone() };
         self.leases.send_modify(|leases| _ = leases.insert(lease.id, (app.clone(), traffic.clone())));
 
-        let is_loaded = |state: &FirewallState| {
-            state.problem.is_none() && state.loaded.get(app).is_some_and(|loaded| loaded.contains(&traffic))
-        };
-        let mut state = self.state.subscribe();
-        for _ in 0..WAITS_MAX {
-            if timeout(WAIT, state.wait_for(is_loaded)).await.is_ok() {
-                return Ok(lease);
-            }
-            if let Some(why) = self.problem() {
-                return Err(SandboxError::Firewall(why).into());
-            }
-        }
-        Err(SandboxError::FirewallTimeout.into())
+        let is_loaded = |state: &FirewallState| state.loaded.get(app).is_some_and(|loaded| loaded.contains(&traffic));
+        self.wait_for(is_loaded).await.map_err(SandboxError::Firewall)?;
+        Ok(lease)
     }
 
     /// The same for an instance or a command of a group; `None`: it has no sandbox.
@@ -75,20 +67,43 @@ impl SandboxFirewall {
         self.lease(&sandbox.app.name, AppTraffic::of(group, workload, &sandbox.app)).await.map(Some)
     }
 
+    /// Waits until only nodes reach the port of an instance without a sandbox.
+    pub(crate) async fn wait_until_closed(&self, port: u16) -> Result<(), WorldError> {
+        let is_closed = |state: &FirewallState| state.closed_ports.contains(&port);
+        Ok(self.wait_for(is_closed).await.map_err(SandboxError::OpenPort)?)
+    }
+
+    /// Errors: why the rules are not loaded.
+    async fn wait_for(&self, has_rules: impl Fn(&FirewallState) -> bool) -> Result<(), String> {
+        let mut state = self.state.subscribe();
+        for _ in 0..WAITS_MAX {
+            if timeout(WAIT, state.wait_for(|state| state.problem.is_none() && has_rules(state))).await.is_ok() {
+                return Ok(());
+            }
+            if let Some(why) = self.problem() {
+                return Err(why);
+            }
+        }
+        Err("the rules were not loaded in time; see `regrow doctor`".to_owned())
+    }
+
     /// Changes when a lease begins or ends.
     pub fn leases(&self) -> watch::Receiver<Leases> {
         self.leases.subscribe()
     }
 
-    /// Called before the rules of these apps are loaded. No program may start on a rule that is about to be removed.
-    pub fn begin_load(&self, apps: &BTreeMap<Name, AppTraffic>) {
+    /// Called before the rules of these apps and ports are loaded. No program may start on a rule that is about to be removed.
+    pub fn begin_load(&self, apps: &BTreeMap<Name, AppTraffic>, closed_ports: &BTreeSet<u16>) {
         let stays = |app: &Name, loaded: &mut AppTraffic| apps.get(app).is_some_and(|next| next.contains(loaded));
-        self.state.send_modify(|state| state.loaded.retain(stays));
+        self.state.send_modify(|state| {
+            state.loaded.retain(stays);
+            state.closed_ports.retain(|port| closed_ports.contains(port));
+        });
     }
 
     /// Called with the result of that load.
-    pub fn end_load(&self, apps: BTreeMap<Name, AppTraffic>, problem: Option<String>) {
-        self.state.send_replace(FirewallState { loaded: apps, problem });
+    pub fn end_load(&self, apps: BTreeMap<Name, AppTraffic>, closed_ports: BTreeSet<u16>, problem: Option<String>) {
+        self.state.send_replace(FirewallState { loaded: apps, closed_ports, problem });
     }
 
     /// Why the last load has failed.

@@ -159,6 +159,7 @@ pub(crate) fn start(instance: &str, incarnation: u64, process: Process) -> Actio
         incarnation,
         workload: Box::new(Workload::Process(process)),
         listen: None,
+        closed_port: None,
         data: None,
         at_most_once: false,
     }

@@ -31,6 +31,7 @@ fn agent(words: Vec<String>) -> ExitCode {
             incarnation: incarnation.parse().expect("a number"),
             workload: Box::new(Workload::Process(process)),
             listen: None,
+            closed_port: None,
             data: None,
             at_most_once: false,
         };

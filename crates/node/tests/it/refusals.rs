@@ -94,6 +94,7 @@ async fn port_in_use() {
         incarnation: 1,
         workload: Box::new(Workload::Process(process)),
         listen: Some(("127.0.0.1".to_owned(), port)),
+        closed_port: None,
         data: None,
         at_most_once: false,
     };

@@ -129,6 +129,10 @@ pub enum SandboxConflict {
         "a sandbox cannot close the ports of the network `host`; remove it, or give the group `sandbox: false` (`regrow deploy --print` writes a spec)"
     )]
     HostNetwork,
+    #[error(
+        "a sandbox closes all its ports; remove `public`, and list the open ones in the app's `firewall.public_ports`"
+    )]
+    Public,
     #[error("`{0}` does not run in a sandbox; give the job `sandbox: false`")]
     Step(&'static str),
     #[error("a job with `in` has the sandbox of that group; remove the job's `sandbox`")]

@@ -4,7 +4,8 @@ use super::Build;
 use super::rollout_tests::{Shop, files};
 use regrow_control::features::app::{Deploy, DeployError, Request, is_of_preview};
 use regrow_control::world::name;
-use regrow_model::app::CommitId;
+use regrow_model::app::{AppSettings, CommitId, SandboxChoice};
+use regrow_model::key::Record;
 use std::assert_matches;
 
 const SETTINGS: &str =
@@ -67,4 +68,21 @@ fn a_preview_gets_nothing_of_the_app() {
     let objects =
         ["deploy/staging-shop", "group/staging-shop-web", "deploy/shop", "group/staging-db", "node/staging-1"];
     assert_eq!(objects.map(|it| is_of_preview(view, &it.parse().expect(it))), [true, true, false, false, false]);
+}
+
+#[test]
+fn the_preview_of_an_app_from_before_the_sandbox_gets_root_only_by_name() {
+    for (allow, expected) in [("", true), (", allow: [root]", false)] {
+        let mut shop = Shop::new(&format!("previews: {{branches: '*'{allow}}}"));
+        shop.list(&["try"]);
+        let migrated = AppSettings { sandbox: SandboxChoice::Undecided, builds_locally: true, ..Default::default() };
+        let mut state = Deploy::of(&shop.world.view, &name("try-shop")).expect("a preview").state.clone();
+        state.first_settings = Some(migrated);
+        shop.world.put(Record::Deploy(name("try-shop"), Box::new(state)));
+
+        let inputs = Deploy::of(&shop.world.view, &name("try-shop")).expect("a preview").inputs(None).expect("inputs");
+        assert_eq!(inputs.settings.builds_locally, !expected, "{allow}");
+        let build = Build::read(inputs, &files("groups: {web: {command: [a]}}", &[])).expect("read");
+        assert_eq!(build.resolved.spec.groups.values().all(|group| group.app_sandbox.is_some()), expected, "{allow}");
+    }
 }

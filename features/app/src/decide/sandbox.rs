@@ -34,7 +34,12 @@ pub(super) fn resolve(inputs: &ReleaseInputs, spec: &mut Spec, tree: &mut Tree) 
             check_group(group, service).map_err(|conflict| refuse(Kind::Group, name, conflict))?;
             group.app_sandbox = Some(Box::new(AppSandbox { is_database: databases.contains(name), ..of_app.clone() }));
             tree.owner = owner;
-        } else if is_unavailable && group.provider == Provider::Process {
+            continue;
+        }
+        if group.node_ports().fixed().is_none() && group.host_address.is_none() {
+            group.public.get_or_insert(false);
+        }
+        if is_unavailable && group.provider == Provider::Process {
             // It must not become root if an agent does.
             group.user.get_or_insert_with(|| UNPRIVILEGED_USER.to_owned());
         }
@@ -58,6 +63,9 @@ pub(super) fn resolve(inputs: &ReleaseInputs, spec: &mut Spec, tree: &mut Tree) 
 fn check_group(group: &Group, service: Option<&Service>) -> Result<(), SandboxConflict> {
     if service.is_some_and(|service| service.all_checks().any(|check| check.user.is_some())) {
         return Err(SandboxConflict::CheckUser);
+    }
+    if group.public.is_some() {
+        return Err(SandboxConflict::Public);
     }
     if group.is_on_host_network() {
         return Err(SandboxConflict::HostNetwork);
@@ -129,6 +137,15 @@ mod tests {
     }
 
     #[test]
+    fn without_a_sandbox_only_a_drawn_port_is_closed() {
+        for (keys, expected) in [("", Some(false)), ("port: 8080,", None), ("public: true,", Some(true))] {
+            let spec = format!("app: shop, sandbox: false, groups: {{web: {{{keys} command: [a]}}}}");
+            let build = Shop::new("").build(&files(&spec, &[])).expect(&spec);
+            assert_eq!(build.resolved.spec.groups.values().next().expect("a group").public, expected, "{spec}");
+        }
+    }
+
+    #[test]
     fn an_upload_chooses_neither_owners_nor_shared_folders() {
         let files = files("app: shop", &[]);
         let mut tree = crate::decide::files::tree(&files).expect("a tree");
@@ -152,6 +169,7 @@ mod tests {
     fn nothing_leaves_the_sandbox_silently() {
         for (keys, expected) in [
             ("groups: {a: {command: [a], user: root}}", "group/shop-a: nothing runs as root"),
+            ("groups: {a: {command: [a], public: true}}", "`firewall.public_ports`"),
             ("groups: {a: {command: [a], directory: /srv}}", "does not have the folder /srv"),
             ("groups: {a: {command: [a], data: [/srv/a.sqlite3]}}", "the single file /srv/a.sqlite3"),
             ("groups: {a: {command: [a], check: {script: [a], user: root}}}", "remove the check's `user`"),

@@ -55,7 +55,8 @@ fn guard(snapshot: &NetworkSnapshot, routing: &NodeRouting, interface: &str) -> 
     rules.push(format!("-d {} -j DROP", own.range));
     // Many programs listen on all addresses, whatever they are told.
     let private = snapshot.assignments.iter().filter(|(_, it)| it.workload.connectivity().private_address.is_some());
-    let private = private.filter(|(_, assignment)| !has_public_ports(&assignment.workload));
+    let private =
+        private.filter(|(id, it)| !has_public_ports(&it.workload) && !snapshot.public_groups.contains(&id.group));
     let Ports { first, last } = Ports::default();
     let drawn = private.filter(|(_, it)| !it.workload.is_bridged() && (first..=last).contains(&it.port));
     let ports: BTreeSet<u16> = drawn.map(|(_, it)| it.port).collect();

@@ -1,4 +1,4 @@
-//! Keeps the firewall of the node's sandboxes loaded, and notifies the starts that wait for it.
+//! Keeps the firewall of the node's sandboxes and closed ports loaded, and notifies the starts that wait for it.
 
 use super::loaded::Loaded;
 use crate::client::iptables;
@@ -33,16 +33,17 @@ impl SandboxRules {
         firewall: &SandboxFirewall,
     ) -> Result<(), NetworkError> {
         let apps = inputs.sandboxes.apps();
-        let has_apps = !apps.is_empty();
-        firewall.begin_load(&apps);
+        let closed_ports = inputs.sandboxes.closed_ports();
+        let needs_rules = !apps.is_empty() || !closed_ports.is_empty();
+        firewall.begin_load(&apps, &closed_ports);
         let mut result = Ok(());
-        if has_apps || self.marker.exists() {
+        if needs_rules || self.marker.exists() {
             let sockets = std::fs::read("/proc/net/udp").unwrap_or_default();
             let tunnel_ports = tunnel_ports(&String::from_utf8_lossy(&sockets));
             let wanted = families().map(|family| (family, inputs.rules(&self.id, family, &tunnel_ports)));
             result = self.load_if_due(wanted.collect()).await;
         }
-        firewall.end_load(apps, result.as_ref().err().map(ToString::to_string));
+        firewall.end_load(apps, closed_ports, result.as_ref().err().map(ToString::to_string));
         result
     }
 

@@ -3,7 +3,9 @@
 use super::deploy::Deploy;
 use super::error::DeployError;
 use crate::features::{data, database};
-use regrow_model::app::{App, AppSettings, KeptNames, Privileges, SandboxChoice, SettingsChange, Variables, owner};
+use regrow_model::app::{
+    App, AppSettings, KeptNames, Privilege, Privileges, SandboxChoice, SettingsChange, Variables, owner,
+};
 use regrow_model::{Domain, Kind, Name, View, desired, format, spec};
 use std::collections::BTreeSet;
 
@@ -34,7 +36,18 @@ pub fn rootless_user(view: &View) -> Option<&str> {
 
 impl Deploy<'_> {
     /// The app's settings now. It needs the whole view.
+    ///
+    /// A preview that may not use root takes the sandbox, about which nobody has been asked.
     pub fn settings(self) -> AppSettings {
+        let mut settings = self.stored_settings();
+        let is_confined = self.preview_privileges().is_some_and(|allowed| !allowed.contains(&Privilege::Root));
+        if is_confined && settings.sandbox == SandboxChoice::Undecided {
+            choose_sandbox(&mut settings, true);
+        }
+        settings
+    }
+
+    fn stored_settings(self) -> AppSettings {
         if self.state.current.is_some() {
             return self.current().settings.clone();
         }
@@ -107,10 +120,14 @@ fn names_in_docker(group: &spec::Group) -> impl Iterator<Item = String> {
     volumes.chain(&group.networks).cloned()
 }
 
+fn choose_sandbox(settings: &mut AppSettings, is_wanted: bool) {
+    settings.sandbox = SandboxChoice::of(is_wanted);
+    settings.builds_locally &= !is_wanted;
+}
+
 fn change_settings(settings: &mut AppSettings, change: &SettingsChange) {
     if let Some(is_wanted) = change.sandbox {
-        settings.sandbox = SandboxChoice::of(is_wanted);
-        settings.builds_locally &= !is_wanted;
+        choose_sandbox(settings, is_wanted);
     }
     if !change.variables.is_empty() {
         settings.variables = Some(change.applied_to(settings.variables.take().unwrap_or_default()));

@@ -3,7 +3,7 @@
 use crate::features::group::{at_most_one, once, uses_port};
 use crate::features::release_files::awaited_by_instance;
 use crate::features::service::endpoint;
-use crate::features::{Member, Roster, data};
+use crate::features::{Member, Roster, data, network};
 use regrow_model::key::{Change, Record};
 use regrow_model::observed::{Endpoint, EndpointState, HookState, Instance, Moment, Phase};
 use regrow_model::{Action, InstanceId, Key, Name, Planned, Ref, Time, View, desired};
@@ -18,6 +18,7 @@ pub(super) fn assigned(view: &View, member: &Member<'_>, now: Time) -> Option<Pl
     let cause = &assignment.cause;
     let intent = if member.life().is_none() { starting(group, id, assignment, now) } else { Vec::new() };
     let listens = group.spec.service.is_some() || uses_port(&group.spec);
+    let has_port = listens || group.spec.node_ports().fixed().is_some();
     Some(Planned {
         object: Ref::instance(id),
         action: Action::Start {
@@ -26,6 +27,7 @@ pub(super) fn assigned(view: &View, member: &Member<'_>, now: Time) -> Option<Pl
             workload: Box::new(assignment.workload.clone()),
             data: data::check_of(view, id, assignment).map(Box::new),
             listen: listens.then(|| (endpoint_address(group, assignment), assignment.port)),
+            closed_port: (has_port && network::has_closed_ports(view, id, assignment)).then_some(assignment.port),
             at_most_once: group.spec.once && member.life().is_some(),
         },
         why: match (assignment.incarnation, member.life()) {

@@ -23,6 +23,7 @@ pub(crate) use hosts::footprint;
 pub use links::Addresses;
 pub use routing::{InstanceTarget, NodeRouting};
 pub use sandboxes::{InstancePort, NodeSandboxes};
+pub(crate) use sandboxes::{has_closed_ports, is_on_loopback};
 pub use snapshot::NetworkSnapshot;
 pub use status::{TunnelHealth, TunnelStatus, statuses};
 pub use tunnels::public_address;

@@ -1,4 +1,4 @@
-//! The records that the firewall of a node's sandboxes follows from.
+//! The records that the firewall of a node's sandboxes and closed ports follows from.
 
 use crate::features::route;
 use regrow_model::desired::{Assignment, Group};
@@ -8,13 +8,15 @@ use regrow_model::{Entry, InstanceId, Name, Standing, View, Workload, format};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 
-/// It shares the records with the view, and is empty for a node without a sandbox.
+/// It shares the records with the view, and is empty for a node that has neither.
 #[derive(Default)]
 pub struct NodeSandboxes {
     /// All of the node, also those without a sandbox.
     assignments: BTreeMap<InstanceId, Entry<Assignment>>,
     groups: BTreeMap<Name, Entry<Group>>,
     commands: BTreeMap<Name, AppTraffic>,
+    /// The instances without a sandbox whose ports are closed.
+    closed: BTreeSet<InstanceId>,
     /// The own addresses of the nodes.
     pub node_addresses: BTreeSet<IpAddr>,
     /// Those are all. While a control node has the previous release, a worker may lack the other workers.
@@ -36,13 +38,37 @@ pub struct InstancePort<'a> {
     pub is_exposed: bool,
     /// Its group has a `host_address`, so anybody may call it.
     pub is_published: bool,
+    /// The instance has no sandbox, and only nodes may call it.
+    pub is_closed: bool,
+    /// Docker forwards it to a container.
+    pub is_bridged: bool,
+}
+
+/// Whether only nodes may call an instance that has no sandbox. That lasts while a removed group stops.
+///
+/// A node on loopback tells its instances that address, and an agent that is not root has no firewall.
+pub(crate) fn has_closed_ports(view: &View, id: &InstanceId, assignment: &Assignment) -> bool {
+    let is_private = |group: &Entry<Group>| group.spec.public == Some(false) && group.spec.host_address.is_none();
+    let has_firewall = view.nodes.get(&assignment.node).is_none_or(|node| node.user.is_none());
+    assignment.workload.sandbox().is_none()
+        && view.groups.get(&id.group).is_none_or(is_private)
+        && has_firewall
+        && !is_on_loopback(assignment)
+}
+
+/// Whether an instance is told an address that no other host reaches.
+pub(crate) fn is_on_loopback(assignment: &Assignment) -> bool {
+    assignment.address.parse().is_ok_and(|address: IpAddr| address.is_loopback())
 }
 
 impl NodeSandboxes {
     /// `commands`: the traffic of the shells and jobs of each app.
     pub fn of(view: &View, node: &Name, commands: BTreeMap<Name, AppTraffic>) -> NodeSandboxes {
         let own = || view.assignments.on(node);
-        if commands.is_empty() && own().all(|(_, assignment)| assignment.workload.sandbox().is_none()) {
+        let closed = own().filter(|(id, assignment)| has_closed_ports(view, id, assignment));
+        let closed = BTreeSet::from_iter(closed.map(|(id, _)| id.clone()));
+        let has_sandbox = own().any(|(_, assignment)| assignment.workload.sandbox().is_some());
+        if commands.is_empty() && closed.is_empty() && !has_sandbox {
             return NodeSandboxes::default();
         }
         let of_nodes = view.nodes.values().filter_map(|node| node.address.parse().ok());
@@ -57,6 +83,7 @@ impl NodeSandboxes {
             assignments: own().map(|(id, assignment)| (id.clone(), assignment.clone())).collect(),
             groups: own().filter_map(|(id, _)| Some((id.group.clone(), view.groups.get(&id.group)?.clone()))).collect(),
             commands,
+            closed,
             node_addresses: of_nodes.chain(further).chain(of_members).chain(of_tunnels).collect(),
             knows_all_nodes: format::is_current(view),
             route_ports: of_tcp_routes.chain([proxy.http, proxy.https]).collect(),
@@ -93,17 +120,26 @@ impl NodeSandboxes {
     /// The ports of all instances of the node.
     pub fn ports(&self) -> BTreeSet<InstancePort<'_>> {
         let is_published = |group| self.groups.get(group).is_some_and(|group| group.spec.host_address.is_some());
-        self.assignments.iter().flat_map(|(id, it)| InstancePort::of(it, is_published(&id.group))).collect()
+        let assignments = self.assignments.iter();
+        assignments
+            .flat_map(|(id, it)| InstancePort::of(it, is_published(&id.group), self.closed.contains(id)))
+            .collect()
+    }
+
+    /// The ports that the starts of instances without a sandbox wait for.
+    pub fn closed_ports(&self) -> BTreeSet<u16> {
+        self.closed.iter().map(|id| self.assignments[id].port).collect()
     }
 }
 
 impl InstancePort<'_> {
-    fn of(assignment: &Assignment, is_published: bool) -> Vec<InstancePort<'_>> {
+    fn of(assignment: &Assignment, is_published: bool, is_closed: bool) -> Vec<InstancePort<'_>> {
         let workload = &assignment.workload;
         let mut host = &assignment.address;
         let mut ports = vec![assignment.port];
+        let is_bridged = workload.is_bridged();
         if let Workload::Docker(container) = workload
-            && workload.is_bridged()
+            && is_bridged
         {
             let Some(publish) = &container.publish else { return Vec::new() };
             host = &publish.address;
@@ -113,6 +149,9 @@ impl InstancePort<'_> {
         let address = host.parse().ok().filter(|address: &IpAddr| !address.is_unspecified());
         let private_address = workload.connectivity().private_address.map(IpAddr::V4);
         let is_exposed = address.is_none_or(|address| !address.is_loopback() && Some(address) != private_address);
-        ports.into_iter().map(|port| InstancePort { app, address, port, is_exposed, is_published }).collect()
+        ports
+            .into_iter()
+            .map(|port| InstancePort { app, address, port, is_exposed, is_published, is_closed, is_bridged })
+            .collect()
     }
 }

@@ -6,7 +6,7 @@ use regrow_model::observed::Endpoint;
 use regrow_model::spec::NodeNetwork;
 use regrow_model::tunnel::{Tunnel, TunnelState};
 use regrow_model::{Entry, InstanceId, Name, View};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// It shares the records with the view, so it is cheap enough to be taken inside the agent's loop.
 pub struct NetworkSnapshot {
@@ -16,6 +16,8 @@ pub struct NetworkSnapshot {
     pub address: String,
     /// Those of this node that need the network.
     pub assignments: Vec<(InstanceId, Entry<Assignment>)>,
+    /// Those of their groups that strangers may call.
+    pub public_groups: BTreeSet<Name>,
     /// Those whose services and groups still exist.
     pub commands: CommandLinks,
     /// Of the services that are called here.
@@ -34,6 +36,8 @@ impl NetworkSnapshot {
         let has_tunnel = view.tunnels.contains_key(node);
         let own = view.assignments.on(node).filter(|(_, it)| has_tunnel || !it.workload.connectivity().is_empty());
         let assignments: Vec<_> = own.map(|(id, it)| (id.clone(), it.clone())).collect();
+        let is_public = |group: &&Name| view.groups.get(*group).is_some_and(|group| group.spec.public == Some(true));
+        let public_groups = assignments.iter().map(|(id, _)| &id.group).filter(is_public).cloned().collect();
         let exists =
             |name: &Name| view.services.contains_key(name) || view.registrations.of(name.as_str()).next().is_some();
         commands.retain(|group, links| {
@@ -52,6 +56,7 @@ impl NetworkSnapshot {
             node: node.clone(),
             address: view.nodes.get(node).map(|node| node.address.clone()).unwrap_or_default(),
             assignments,
+            public_groups,
             commands,
             endpoints,
             settings: super::settings(view).cloned(),

@@ -42,6 +42,16 @@ pub(in crate::migration) fn notices(records: &Records) -> Vec<String> {
         &groups_without_user(records),
         "the next `apply` restarts it as an unprivileged user, unless you add `user: root`",
     ));
+    lines.extend(about(
+        "group",
+        &open_groups(records),
+        "after the next `apply`, only nodes reach its ports, unless you add `public: true`",
+    ));
+    lines.extend(about(
+        "deploy",
+        &first_apps.iter().copied().filter(|app| has_unlimited_previews(records, app)).collect(),
+        "its previews run in a sandbox, and one that needs root is refused, unless `previews` has `allow: [root]`",
+    ));
     let scripts = records.get(CLUSTER).and_then(|cluster| cluster["scripts"].as_object());
     if scripts.is_some_and(|scripts| scripts.values().any(|folder| folder["user"].is_null())) {
         lines.push(
@@ -56,8 +66,13 @@ pub(in crate::migration) fn notices(records: &Records) -> Vec<String> {
         ));
     }
     let has_backup_settings = records.get(CLUSTER).is_some_and(|cluster| cluster["backups"].is_object());
-    if !has_backup_settings && (is_first_cluster || !first_apps.is_empty()) {
-        let slots = below(records, DATA).into_iter().map(|(slot, _)| slot).collect();
+    if !has_backup_settings {
+        let (of_first_apps, of_all_apps) = (groups_of_apps(records, &first_apps), groups_of_apps(records, &apps));
+        let had_no_backup = |slot: &&str| {
+            let (group, _) = slot.rsplit_once('-').unwrap_or_default();
+            of_first_apps.contains(group) || is_first_cluster && !of_all_apps.contains(group)
+        };
+        let slots = below(records, DATA).into_iter().map(|(slot, _)| slot).filter(had_no_backup).collect();
         lines.extend(about("instance", &slots, "the data is backed up each hour, which takes room on another node"));
     }
     if ignores_primary_groups(records) {
@@ -74,12 +89,33 @@ pub(in crate::migration) fn notices(records: &Records) -> Vec<String> {
 
 /// Those of the cluster's spec that run as the agent's user.
 fn groups_without_user(records: &Records) -> BTreeSet<&str> {
-    let released = below(records, RELEASES).into_iter().filter_map(|(_, release)| release["objects"].as_object());
-    let of_apps = BTreeSet::from_iter(released.flatten().filter_map(|(object, _)| object.strip_prefix("group/")));
-    let has_no_user =
-        |spec: &Value| spec["user"].is_null() && spec["provider"] != "docker" && spec["app_sandbox"].is_null();
-    let groups = below(records, GROUPS).into_iter().filter(|(_, group)| has_no_user(&group["spec"]));
+    groups_of_cluster(records, |spec| spec["user"].is_null() && spec["provider"] != "docker")
+}
+
+/// Those of the cluster's spec that have a port.
+fn open_groups(records: &Records) -> BTreeSet<&str> {
+    let has_port = |spec: &Value| spec["service"].is_string() || spec["port"].is_number();
+    groups_of_cluster(records, |spec| has_port(spec) && spec["host_address"].is_null())
+}
+
+fn groups_of_cluster(records: &Records, is_concerned: impl Fn(&Value) -> bool) -> BTreeSet<&str> {
+    let apps = below(records, DEPLOYS).into_iter().map(|(app, _)| app).collect();
+    let of_apps = groups_of_apps(records, &apps);
+    let groups = below(records, GROUPS).into_iter().filter(|(_, group)| is_concerned(&group["spec"]));
     groups.map(|(name, _)| name).filter(|name| !of_apps.contains(name)).collect()
+}
+
+/// The groups of all their releases.
+fn groups_of_apps<'a>(records: &'a Records, apps: &BTreeSet<&str>) -> BTreeSet<&'a str> {
+    let is_of_apps = |key: &str| key.split_once('/').is_some_and(|(app, _)| apps.contains(app));
+    let releases = below(records, RELEASES).into_iter().filter(|(key, _)| is_of_apps(key));
+    let objects = releases.filter_map(|(_, release)| release["objects"].as_object()).flatten();
+    objects.filter_map(|(object, _)| object.strip_prefix("group/")).collect()
+}
+
+fn has_unlimited_previews(records: &Records, app: &str) -> bool {
+    let previews = &records[&format!("{DEPLOYS}{app}")]["spec"]["previews"];
+    previews.is_object() && previews["allow"].is_null()
 }
 
 fn has_private_network(records: &Records) -> bool {

@@ -17,12 +17,16 @@ fn store() -> Records {
         "observed/release/shop/a": {"objects": {"group/db": group(json!({"volumes": ["tables:/a"]}))}},
         "observed/release/shop/b": {"objects": {}, "file_variables": {"MODE": "old"}},
         "observed/release/shop/c": {"objects": {"group/web": web}, "settings": {"edition": 1, "rules": {}}},
-        "desired/deploy/blog": {"spec": {"environment": {"MODE": "git"}}},
+        "desired/deploy/blog": {"spec": {"environment": {"MODE": "git"}, "previews": {}}},
+        "observed/deploy/blog": {"current": {"release": "a"}},
+        "desired/group/blog": {"spec": {"port": 8080}},
+        "desired/group/door": {"spec": {"port": 80, "user": "haproxy"}},
         "observed/release/blog/a": {"objects": {"group/blog": group(json!({}))}},
         "desired/deploy/wiki": {"source": "folder", "spec": {}},
         "observed/release/wiki/a": {"objects": {"group/wiki-web": web}, "settings": {"edition": 2, "rules": {}}},
         "desired/deploy/new": from_file,
         "observed/deploy/new": {"current": null},
+        "observed/data/wiki-web-0": {},
         "observed/data/gone-0": {"removed_app": {"settings": {"edition": 1, "kept_names": {"objects": ["gone"]}}}},
     });
     let records = records.as_object().expect("a map");
@@ -98,7 +102,13 @@ fn primary_groups_stay_off_unless_they_were_confirmed() {
 #[test]
 fn a_notice_names_only_the_objects_that_it_concerns() {
     let all = notices(&store()).join("\n");
-    for expected in ["\ndeploy/shop: edition 1", "\ninstance/gone-0: the data is backed up", "`watches`"] {
+    for expected in [
+        "\ndeploy/blog, deploy/shop: edition 1",
+        "\ndeploy/blog: its previews",
+        "\ngroup/door: after the next `apply`, only nodes",
+        "\ninstance/gone-0: the data is backed up",
+        "`watches`",
+    ] {
         assert!(all.contains(expected), "{all}");
     }
     assert!(!all.contains("LDAP"), "{all}");

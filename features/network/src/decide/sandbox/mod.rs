@@ -1,4 +1,4 @@
-//! The rules of iptables that close the ports of sandboxes. Design: `docs/design/0076-sandbox.md`.
+//! The rules of iptables that close the ports of sandboxes, and of groups that are not `public`. Design: `docs/design/0076-sandbox.md`.
 //!
 //! The first packet of a connection gets a mark: [`outgoing`] for the calls of an app, and [`incoming`] for calls to it.
 //! [`verdict`] enforces the marks. Calls to the outside and the connections of other programs get no mark.

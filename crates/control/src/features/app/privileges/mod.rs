@@ -53,14 +53,11 @@ impl Deploy<'_> {
         }
     }
 
-    /// The privileges that a preview may use. `None`: all, or it is no preview. A branch cannot change them.
+    /// The privileges that a preview may use. `None`: it is no preview. A branch cannot change them.
     pub(super) fn preview_privileges(self) -> Option<Privileges> {
-        let Ok(parent) = Deploy::of(self.view, self.wanted.preview_of.as_ref()?) else {
-            return Some(Privileges::new());
-        };
-        let named = parent.wanted.spec.previews.as_ref().and_then(|previews| previews.allow.clone());
-        let is_limited = parent.settings().sandbox.is_on() || parent.current().has_sandbox();
-        named.or_else(|| is_limited.then(Privileges::new))
+        let parent = Deploy::of(self.view, self.wanted.preview_of.as_ref()?).ok();
+        let named = parent.and_then(|parent| parent.wanted.spec.previews.as_ref()?.allow.clone());
+        Some(named.unwrap_or_default())
     }
 }
 
