@@ -61,6 +61,15 @@ add_order
 is 5 rows lines
 has 'violates foreign key' exits 1 as_app 'insert into lines ("order") values (9999)'
 
+echo '--- and with the foreign keys that led to it'
+as_app 'create table reviews ("order" int references orders)'
+moment=$(now)
+as_app 'drop table orders cascade; insert into reviews values (9999)'
+output=$(regrow db restore --at "$moment" --table orders --yes 2>&1)
+has 'lines: the foreign key lines_order_fkey is back' echo "$output"
+has 'reviews_order_fkey is not back: .*violates.*alter table public.reviews add constraint' echo "$output"
+has 'violates foreign key' exits 1 as_app 'insert into lines ("order") values (9999)'
+
 echo '--- no trigger fires again, a partition comes back, and a renamed column is refused'
 as_app 'create table events (id serial, note text, primary key (id)) partition by range (id);
     create table early partition of events for values from (0) to (10); create table late partition of events default;

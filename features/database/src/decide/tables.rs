@@ -23,7 +23,16 @@ pub(crate) struct Table {
     pub(crate) creation_as_partition: Option<String>,
     /// They have fired for each earlier row already.
     insert_triggers: Vec<String>,
+    /// The foreign keys that lead to it. `DROP TABLE … CASCADE` removes them too.
+    references: Vec<Reference>,
     sequences: Vec<Sequence>,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+struct Reference {
+    table: String,
+    name: String,
+    definition: String,
 }
 
 #[derive(Clone, Debug, Deserialize)]
@@ -145,6 +154,9 @@ pub(crate) fn script(tables: &[TableRestore], definitions: Option<[&str; 2]>) ->
     lines.push("set constraints all immediate;".to_owned());
     lines.extend(afterwards);
     lines.extend(include(1));
+    lines.push(include_str!("add_reference.sql").to_owned());
+    let dropped = tables.iter().filter(|table| table.present.is_none());
+    lines.extend(dropped.flat_map(|table| &table.earlier.references).map(add_reference));
     lines.extend(tables.iter().flat_map(|table| &table.earlier.sequences).map(advance));
     lines.push("commit;".to_owned());
     lines.join("\n")
@@ -156,6 +168,12 @@ fn qualified(alias: &str, columns: &[&str]) -> String {
 
 fn result(table: &str, label: &str) -> String {
     escape_literal(&format!("{RESULT_MARK}{table}: {label}: "))
+}
+
+fn add_reference(Reference { table, name, definition }: &Reference) -> String {
+    let arguments = [table, name, definition].map(|text| escape_literal(text)).join(", ");
+    let label = escape_literal(&format!("{RESULT_MARK}{table}: the foreign key {name} "));
+    format!("select {label} || pg_temp.regrow_add_reference({arguments});")
 }
 
 /// Moves a sequence past the earlier rows, and never back. One that was just created or restarted has no last value.

@@ -194,6 +194,10 @@ impl Archiver<'_> {
             return Duration::ZERO;
         };
         say(format!("regrow: cannot make a backup: {error}"));
+        // A restore, an import and an undo stop the server that is being copied.
+        if !Leader::find(self.manager, settings).await.is_ok_and(|now| now.period.id == leader.period.id) {
+            return RETRY_PAUSE;
+        }
         self.failures = self.failures.saturating_add(1);
         BACKUP_BACKOFF.after(self.failures)
     }

@@ -20,6 +20,10 @@ select coalesce((select json_build_object(
         select quote_ident(tgname) from pg_trigger
         where tgrelid = pg_class.oid and not tgisinternal and tgenabled = 'O' and tgtype & 4 = 4
     ),
+    'references', array(
+        select json_build_object('table', conrelid::regclass::text, 'name', quote_ident(conname), 'definition', pg_get_constraintdef(key.oid))
+        from pg_constraint key where confrelid = pg_class.oid and contype = 'f' and conparentid = 0
+    ),
     'sequences', array(
         -- A condition on the value itself would read all sequences, and fail at an unlogged one that a restore has left empty.
         select to_json(own) from (
