@@ -22,7 +22,7 @@ use serde::Deserialize;
 use serde_json::json;
 use std::collections::BTreeSet;
 use std::convert::Infallible;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
@@ -51,12 +51,14 @@ struct Setup {
 
 #[derive(Deserialize)]
 struct Recovery {
+    folder: PathBuf,
     is_replica: bool,
     is_streaming: bool,
     position: Option<String>,
 }
 
 const RECOVERY: &str = "select json_build_object(
+    'folder', current_setting('data_directory'),
     'is_replica', pg_is_in_recovery(),
     'is_streaming', exists (select from pg_stat_wal_receiver where status = 'streaming'),
     'position', pg_last_wal_replay_lsn())";
@@ -100,6 +102,8 @@ impl Duties {
         let server = Server::local(period.version, settings.ports().server)?;
         let data = MemberFolder(&manager.data).generation(period.id);
         match server.query_json::<Recovery>(RECOVERY).await {
+            // After a switch, the server of the former generation responds until it has stopped.
+            Ok(Recovery { folder, .. }) if folder.file_name() != data.file_name() => Ok(()),
             Ok(Recovery { is_replica: false, .. }) => {
                 self.standstill = None;
                 self.as_primary(manager, settings, period, &server).await
