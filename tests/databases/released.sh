@@ -96,6 +96,7 @@ for app in site shop; do
 done
 posts=$(page blog)
 sed -i /edition/d blog/regrow.yaml
+touch blog/new
 commit_blog second
 regrow deploy sync blog --wait 2m
 regrow rollback --app blog

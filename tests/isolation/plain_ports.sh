@@ -70,10 +70,31 @@ exits '7|28' fetch 4 10.77.0.22:8081
 fetch 4 10.77.0.2:8082
 regrow shell boxed -- python3 -c 'import urllib.request as r; r.urlopen("http://10.77.0.2:8081", timeout=5)'
 
+echo "--- a container that was started by hand is no stranger, and a neighbour with a route to the containers is one"
+with_docker 2 docker run --rm box:1 python3 -c 'import urllib.request as r; r.urlopen("http://10.77.0.2:8081", timeout=5)'
+boxed=$(with_docker 2 docker ps -q --filter label=regrow.group=boxed)
+boxed=$(with_docker 2 docker inspect -f '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}' "$boxed")
+on 4 ip route add "$boxed" via 10.77.0.2
+on 2 iptables -P FORWARD ACCEPT
+soon exits '7|28' fetch 4 "$boxed:8000"
+
 echo "--- the key restarts nothing"
+on 2 iptables-save >earlier
 pids=$(group_pids fixed && group_pids door)
 sed -i 's/, public: true//; s/port: 8081/&, public: true/' regrow.yaml
 regrow apply --wait 1m
 soon fetch 4 10.77.0.2:8081
 soon exits '7|28' fetch 4 10.77.0.2:8082
 is "$pids" eval 'group_pids fixed && group_pids door'
+
+echo "--- earlier rules that somebody restores are replaced"
+on 2 iptables-restore <earlier
+soon exits '7|28' fetch 4 10.77.0.2:8082
+
+echo "--- the port of another program stays open"
+start 2 other python3 -m http.server 8083
+soon fetch 4 10.77.0.2:8083
+echo '  late: {command: [sleep, "600"], port: 8083, placement: {nodes: [n2]}}' >>regrow.yaml
+regrow apply
+soon has 'port 8083 .* is taken' exits '0|1' regrow status
+for _ in 1 2 3; do fetch 4 10.77.0.2:8083; done

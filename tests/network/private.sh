@@ -68,7 +68,7 @@ capture() { # Sends requests, and records the link of host 1 in link.pcap
 regrow proxy ca >roots.pem
 capture
 grep -aq 'GET /plain-text' link.pcap
-has 'web-' on 4 curl -sSm 3 "$(endpoints web | head -n 1)"
+has 'web-' on 2 curl -sSm 3 "$(endpoints web | head -n 1)"
 start_load 4 load http://shop.test/
 echo 'network: {private: true}' >>regrow.yaml
 on 2 nft delete table inet own
@@ -163,5 +163,7 @@ sed -i '$d' regrow.yaml
 regrow apply --wait 3m
 end_load back
 soon lacks regrow ip link
-soon lacks '[Rr]egrow|REGROW' iptables-save
+# Only the chains of closed ports stay.
+soon lacks 'REGROW-[0-9a-f]' iptables-save
 is '10.77.0.' sh -c "echo '$(endpoints web)' | cut -c 1-8 | sort -u"
+exits 7 on 4 curl -sm 3 "$(endpoints web | head -n 1)"

@@ -21,5 +21,7 @@ exits 4 inside 3 'regrow kv get /regrow/format'
 regrow node upgrade
 soon is 16 inside 3 'regrow kv get /regrow/format'
 is "$before" instances
+regrow deploy -C site
+is "$before" instances
 has 'is unchanged' regrow deploy -C site
 has 'another release than the cluster' exits 2 ./old deploy -C site

@@ -178,7 +178,8 @@ fn open_store_of(release: &str) {
     let spec = spec_of(release);
     assert!(plan(spec).to_string().contains("unprivileged"), "{}", plan(spec));
     let as_root = spec.replace("    size: 2", "    user: root\n    size: 2").replace("edge: {", "edge: {user: root, ");
-    assert_eq!(plan(&as_root), json!([]));
+    let closed = |group| json!({"object": group, "verb": "update", "fields": ["public: (default) → false"]});
+    assert_eq!(plan(&as_root), json!([closed("group/edge"), closed("group/web")]));
 }
 
 #[test]

@@ -12,6 +12,9 @@ use std::process::{Command, Stdio};
 
 const HOSTS: [u8; 3] = [1, 2, 3];
 const WORKER: u8 = 4;
+const PORT: &str = "port: 8080";
+/// Only this release knows the key, and asks for it when the last node is upgraded.
+const PUBLIC_PORT: &str = "port: 8080\n    public: true";
 
 /// More groups for the shop, and a job. `VERSION` changes with each upgrade.
 const MORE: &str = r#"  db:
@@ -69,9 +72,11 @@ impl Fleet {
         String::from_utf8(output.stdout).expect("UTF-8")
     }
 
-    fn apply(&self, host: u8, version: &str) {
+    /// `proxy_port`: the lines about the port of the group `proxy`.
+    fn apply(&self, host: u8, version: &str, proxy_port: &str) {
         let spec = shop(3).replace("templates:\n", &MORE.replace("VERSION", version));
         let spec = spec.replace("    command: [python3", "    user: root\n    command: [python3");
+        let spec = spec.replace(PORT, proxy_port);
         std::fs::write(self.site.join("regrow.yaml"), spec).expect("written");
         self.ok(host, &["apply", "--wait", "120s"]);
     }
@@ -122,7 +127,7 @@ fn from_the_last_release() {
     let folder = tempfile::tempdir().expect("a folder");
     let mut fleet = fleet(Path::new(&old), folder.path().join("site"));
     set_secret(fleet.command(1, &["secret", "set", "db"]), "swordfish");
-    fleet.apply(1, "v0");
+    fleet.apply(1, "v0", PORT);
     fleet.ok(2, &["job", "run", "hello"]);
     fleet.ok(3, &["token", "create", "ci", "--role", "reader"]);
     let (pids, tokens) = (fleet.pids(1), fleet.ok(1, &["token", "ls", "--json"]));
@@ -140,7 +145,7 @@ fn from_the_last_release() {
     let writer = writer.stdout(Stdio::piped()).spawn().expect("sh runs");
 
     // The node with the store is neither the first nor the last, so that each release is a client of the other.
-    for (host, next) in [(2, 3), (1, 2), (3, 1)] {
+    for (host, next, proxy_port) in [(2, 3, PORT), (1, 2, PORT), (3, 1, PUBLIC_PORT)] {
         fleet.agent(host).signal_agent("TERM");
         assert_eq!(fleet.agent(host).agent_ends(), 0);
         fleet.agent(host).program = crate::support::program().into();
@@ -148,7 +153,7 @@ fn from_the_last_release() {
         until("all have the store", || {
             HOSTS.iter().all(|it| fleet.agent(*it).status()["store_outage"].is_null()).then_some(())
         });
-        fleet.apply(next, &format!("v{host}"));
+        fleet.apply(next, &format!("v{host}"), proxy_port);
         for asked in HOSTS {
             assert_eq!(fleet.pids(asked), pids, "after the upgrade of n{host}, on n{asked}");
         }

@@ -24,7 +24,7 @@ echo '--- without consent'
 has 'ufw is on there: .--firewall open.*firewalld is on there' exits 3 regrow cluster create "${machines[@]}"
 has 'not confirmed' exits 3 script -qec "regrow cluster create ${machines[*]}" /dev/null <<<no
 has 'ufw is on there.*ufw denies outgoing traffic on n2' exits 3 regrow cluster create "${machines[@]}" --yes --firewall keep
-has 'Warning: ports between the nodes are closed' regrow node add "${machines[@]}" --yes --dry-run
+has 'ufw is on there' exits 3 regrow node add "${machines[@]}"
 has 'firewalls of n2 \(ufw\), n3 \(firewalld\) are opened.*outgoing, on n2' regrow cluster create "${machines[@]}" --yes --dry-run
 is "$before" rules
 

@@ -40,6 +40,8 @@ enum MigrationError {
     Store(#[from] Error),
     #[error("cannot save a snapshot before the migration of the store: {0}")]
     Snapshot(#[from] SnapshotError),
+    #[error("cannot rename the snapshot of an earlier migration: {0}")]
+    EarlierSnapshot(std::io::Error),
 }
 
 /// The records that migrations read, all at one revision.
@@ -89,11 +91,19 @@ async fn save_and_migrate(store: &dyn Store, data: &Path) -> Result<(), Migratio
         let part = file.with_extension("part");
         // If this fails for a file that a crash has left, the snapshot fails too, and says why.
         let _ = tokio::fs::remove_file(&part).await;
+        keep_earlier(&file).await?;
         snapshot_file::save(store, &file, &part, regrow_sys::file::PRIVATE, |_, _| {}).await?;
         tracing::info!("saved the store to {} before its migration", file.display());
         store.put(put(HAS_SNAPSHOT.to_owned(), &file)).await?;
     }
     Ok(migrate(store).await?)
+}
+
+/// An old snapshot that is restored is migrated too, and must not replace the way back from the upgrade.
+async fn keep_earlier(file: &Path) -> Result<(), MigrationError> {
+    let kept = file.with_extension(format!("replaced-{}.db", regrow_sys::clock::now_ms()));
+    let renamed = regrow_sys::file::if_exists(tokio::fs::rename(file, kept).await);
+    renamed.map(drop).map_err(MigrationError::EarlierSnapshot)
 }
 
 /// Brings a store to the current format. No agent of an earlier release may use it any more.

@@ -29,7 +29,8 @@ pub fn must_be_free(address: &str, port: u16, what: &str) -> Result<(), WorldErr
     Err(error(WorldErrorKind::PortInUse, text))
 }
 
-fn is_taken(at: SocketAddr) -> bool {
+/// Whether another socket has this address.
+pub fn is_taken(at: SocketAddr) -> bool {
     try_bind(at).is_err_and(|error| error.kind() == std::io::ErrorKind::AddrInUse)
 }
 

@@ -4,7 +4,7 @@ use super::error::OrderError;
 use super::resolved::Resolved;
 use regrow_model::process::UNPRIVILEGED_USER;
 use regrow_model::spec::{Group, Provider, ScriptFolder};
-use regrow_model::{Name, View};
+use regrow_model::{Name, View, desired};
 
 /// Refuses to give a group with data another user, unless the spec names that user.
 pub(super) fn check(view: &View, resolved: &Resolved) -> Result<(), OrderError> {
@@ -17,7 +17,7 @@ pub(super) fn check(view: &View, resolved: &Resolved) -> Result<(), OrderError> 
 
 /// Fills in the `user` of a group.
 pub(super) fn of_group(view: &View, resolved: &Resolved, name: &Name, group: &mut Group) {
-    if group.provider == Provider::Process {
+    if group.provider == Provider::Process && !has_run_as_it_is(view, name, group) {
         fill_in(&mut group.user, runs_as_agent(view, name), resolved);
     }
 }
@@ -27,6 +27,13 @@ pub(super) fn of_scripts(view: &View, resolved: &Resolved, name: &Name, scripts:
     let stored = view.cluster.as_ref().and_then(|cluster| cluster.scripts.get(name));
     let runs_as_agent = stored.is_some_and(|old| old.user.is_none());
     fill_in(&mut scripts.user, runs_as_agent, resolved);
+}
+
+/// Another user would make a new version, and so repeat a migration.
+fn has_run_as_it_is(view: &View, name: &Name, group: &Group) -> bool {
+    let is_same =
+        |old: &desired::Group| desired::Group { spec: group.clone(), ..old.clone() }.version() == old.version();
+    group.once && view.groups.get(name).is_some_and(|old| is_same(old))
 }
 
 fn runs_as_agent(view: &View, group: &Name) -> bool {
@@ -57,6 +64,19 @@ mod tests {
         assert!(matches!(check(&world.view, &with("")), Err(OrderError::DataOfRoot(_))));
         assert_eq!(check(&world.view, &with("user: unprivileged,")), Ok(()));
         assert_eq!(check(&View::default(), &with("")), Ok(()));
+    }
+
+    #[test]
+    fn the_default_user_does_not_repeat_a_group_that_runs_once() {
+        let mut world = crate::world::World::new();
+        world.group("seed", serde_json::json!({"once": true, "service": null, "size": 1, "command": ["a"]}));
+        for (command, expected) in [("a", None), ("b", Some(UNPRIVILEGED_USER))] {
+            let resolved =
+                resolved(&format!("{{cluster: shop, groups: {{seed: {{once: true, command: [{command}]}}}}}}"));
+            let (name, mut group) = resolved.spec.groups.clone().pop_first().expect("a group");
+            of_group(&world.view, &resolved, &name, &mut group);
+            assert_eq!(group.user.as_deref(), expected, "{command}");
+        }
     }
 
     #[test]

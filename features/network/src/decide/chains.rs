@@ -1,5 +1,6 @@
 //! A set of chains of iptables that belong to one agent, and the scripts that replace or remove it in one step.
 
+use regrow_model::Digest;
 use std::collections::{BTreeMap, BTreeSet};
 
 const TABLES: [&str; 3] = ["filter", "nat", "mangle"];
@@ -26,11 +27,19 @@ pub(super) struct Chain {
 pub(crate) struct SavedRules<'a>(Vec<(&'a str, &'a str)>);
 
 impl Rules {
-    /// Whether the kernel has as many rules, and all jumps. A reload of the firewall removes them.
+    /// Adds an empty chain that is named after all rules. It tells them from earlier ones that somebody has saved and restored.
+    pub(super) fn stamped(mut chains: Vec<Chain>) -> Rules {
+        let digest = Digest::of(chains.iter().flat_map(|chain| &chain.rules).map(String::as_bytes));
+        chains.push(Chain::new("mangle", &digest.short(), &[], Vec::new()));
+        Rules(chains)
+    }
+
+    /// Whether the kernel has each chain with as many rules, and all jumps. A reload of the firewall removes them.
     pub(crate) fn seem_loaded(&self, id: &str, saved: &SavedRules<'_>) -> bool {
         self.0.iter().all(|chain| {
             let count = saved.count(chain.table, &format!("-A {} ", full_name(id, &chain.name)));
-            count == chain.rules.len() && chain.missing_jumps(id, saved).is_empty()
+            let exists = saved.count(chain.table, &format!(":{} ", full_name(id, &chain.name))) > 0;
+            exists && count == chain.rules.len() && chain.missing_jumps(id, saved).is_empty()
         })
     }
 
@@ -62,7 +71,8 @@ impl Rules {
             }
             script += &transaction(table, &[checks, declarations, insertions].concat());
         }
-        unseen.is_empty().then_some(script)
+        // An earlier stamp stays until the next whole load.
+        unseen.values().all(|chain| chain.rules.is_empty() && chain.hooks.is_empty()).then_some(script)
     }
 
     fn table_lines(&self, table: &str, id: &str, saved: &SavedRules<'_>) -> Vec<String> {

@@ -27,7 +27,7 @@ pub(crate) fn rules(snapshot: &NetworkSnapshot, routing: &NodeRouting, interface
     let callers = routing.gateway.map(|gateway| format!("! -i lo -d {gateway} -j SNAT --to-source {gateway}"));
     // A caller that is not known yet repeats its first packet.
     let unknown_callers = format!("-d {NAMED} ! -i lo -m conntrack ! --ctstate RELATED,ESTABLISHED -j DROP");
-    Some(Rules(vec![
+    Some(Rules::stamped(vec![
         Chain {
             last_in_hooks: Some(unknown_callers),
             ..Chain::new("mangle", "GUARD", &["PREROUTING"], guard(snapshot, routing, interface))

@@ -101,6 +101,14 @@ fn rules_are_loaded_again_when_one_is_missing() {
 }
 
 #[test]
+fn earlier_rules_of_the_same_number_are_replaced() {
+    let rules = |rule: &str| Rules::stamped(vec![Chain::new("mangle", "PORTS", &[], vec![rule.to_owned()])]);
+    let saved = rules("a").script("0", &SavedRules::parse(""));
+    assert!(rules("a").seem_loaded("0", &SavedRules::parse(&saved)));
+    assert!(!rules("b").seem_loaded("0", &SavedRules::parse(&saved)));
+}
+
+#[test]
 fn routes_that_collide() {
     let collides = |route: &str| collides(route.parse().expect("a route"), "10.213.0.0/16".parse().expect("a range"));
     assert_eq!(["10.0.0.0/8", "10.213.9.1/32", "10.212.0.0/16", "0.0.0.0/1"].map(collides), [true, true, false, false]);

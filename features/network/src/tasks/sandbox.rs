@@ -5,13 +5,15 @@ use crate::client::iptables;
 use crate::client::may_change;
 use crate::decide::chains::Rules;
 use crate::decide::family::IpFamily;
-use crate::decide::sandbox::{SandboxInputs, tunnel_ports};
+use crate::decide::sandbox::{NodeFacts, SandboxInputs, container_bridges, tunnel_ports};
 use crate::error::NetworkError;
 use futures_util::future::join_all;
+use regrow_control::features::network::NodeSandboxes;
 use regrow_model::Name;
 use regrow_model::sandbox::AppTraffic;
+use regrow_node::port::is_taken;
 use regrow_node::sandbox::{Leases, SandboxFirewall};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 /// The chains are apart from those for names, so that a kernel which lacks one of their modules still serves the other apps.
@@ -20,11 +22,18 @@ pub(super) struct SandboxRules {
     /// An empty folder that exists from the first sandbox on. The rules then stay, because a process can outlive its records.
     marker: PathBuf,
     loaded: Loaded<BTreeMap<IpFamily, Rules>>,
+    /// Those that the last rules close.
+    closed_ports: BTreeSet<u16>,
 }
 
 impl SandboxRules {
     pub(super) fn new(agent_id: &str, folder: &Path) -> SandboxRules {
-        SandboxRules { id: format!("APP-{agent_id}"), marker: folder.join("sandboxes"), loaded: Loaded(None) }
+        SandboxRules {
+            id: format!("APP-{agent_id}"),
+            marker: folder.join("sandboxes"),
+            loaded: Loaded(None),
+            closed_ports: BTreeSet::new(),
+        }
     }
 
     pub(super) async fn load(
@@ -38,13 +47,27 @@ impl SandboxRules {
         firewall.begin_load(&apps, &closed_ports);
         let mut result = Ok(());
         if needs_rules || self.marker.exists() {
-            let sockets = std::fs::read("/proc/net/udp").unwrap_or_default();
-            let tunnel_ports = tunnel_ports(&String::from_utf8_lossy(&sockets));
-            let wanted = families().map(|family| (family, inputs.rules(&self.id, family, &tunnel_ports)));
+            let facts = NodeFacts {
+                tunnel_ports: tunnel_ports(&kernel_table("udp")),
+                container_bridges: if closed_ports.is_empty() {
+                    BTreeSet::new()
+                } else {
+                    container_bridges(&kernel_table("dev"))
+                },
+                taken_ports: self.taken_ports(inputs.sandboxes),
+            };
+            self.closed_ports = &closed_ports - &facts.taken_ports;
+            let wanted = families().map(|family| (family, inputs.rules(&self.id, family, &facts)));
             result = self.load_if_due(wanted.collect()).await;
         }
         firewall.end_load(apps, closed_ports, result.as_ref().err().map(ToString::to_string));
         result
+    }
+
+    /// To close such a port would cut off its program, which can be sshd. The instance's start finds it taken too.
+    fn taken_ports(&self, sandboxes: &NodeSandboxes) -> BTreeSet<u16> {
+        let new = sandboxes.sockets_to_close().filter(|socket| !self.closed_ports.contains(&socket.port()));
+        new.filter(|socket| is_taken(*socket)).map(|socket| socket.port()).collect()
     }
 
     /// Called when the node has stopped for good.
@@ -82,6 +105,10 @@ pub(super) fn traffic_by_app(leases: &Leases) -> BTreeMap<Name, AppTraffic> {
         apps.entry(app.clone()).or_default().merge(traffic);
     }
     apps
+}
+
+fn kernel_table(name: &str) -> String {
+    String::from_utf8_lossy(&std::fs::read(format!("/proc/net/{name}")).unwrap_or_default()).into_owned()
 }
 
 /// A kernel can be started without IPv6.

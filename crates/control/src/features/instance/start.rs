@@ -17,8 +17,8 @@ pub(super) fn assigned(view: &View, member: &Member<'_>, now: Time) -> Option<Pl
     let group = of_version(view, &id.group, assignment)?;
     let cause = &assignment.cause;
     let intent = if member.life().is_none() { starting(group, id, assignment, now) } else { Vec::new() };
-    let listens = group.spec.service.is_some() || uses_port(&group.spec);
-    let has_port = listens || group.spec.node_ports().fixed().is_some();
+    let is_closed = network::has_closed_ports(view, id, assignment);
+    let listens = is_closed || group.spec.service.is_some() || uses_port(&group.spec);
     Some(Planned {
         object: Ref::instance(id),
         action: Action::Start {
@@ -27,7 +27,7 @@ pub(super) fn assigned(view: &View, member: &Member<'_>, now: Time) -> Option<Pl
             workload: Box::new(assignment.workload.clone()),
             data: data::check_of(view, id, assignment).map(Box::new),
             listen: listens.then(|| (endpoint_address(group, assignment), assignment.port)),
-            closed_port: (has_port && network::has_closed_ports(view, id, assignment)).then_some(assignment.port),
+            closed_port: is_closed.then_some(assignment.port),
             at_most_once: group.spec.once && member.life().is_some(),
         },
         why: match (assignment.incarnation, member.life()) {

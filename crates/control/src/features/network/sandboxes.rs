@@ -1,10 +1,12 @@
 //! The records that the firewall of a node's sandboxes and closed ports follows from.
 
+use crate::features::group::uses_port;
 use crate::features::route;
 use regrow_model::desired::{Assignment, Group};
 use regrow_model::link::ContainerAddress;
+use regrow_model::observed::Phase;
 use regrow_model::sandbox::AppTraffic;
-use regrow_model::{Entry, InstanceId, Name, Standing, View, Workload, format};
+use regrow_model::{Entry, InstanceId, Name, Standing, View, Workload, format, spec};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 
@@ -17,6 +19,8 @@ pub struct NodeSandboxes {
     commands: BTreeMap<Name, AppTraffic>,
     /// The instances without a sandbox whose ports are closed.
     closed: BTreeSet<InstanceId>,
+    /// Those of them that do not run yet.
+    starting: BTreeSet<InstanceId>,
     /// The own addresses of the nodes.
     pub node_addresses: BTreeSet<IpAddr>,
     /// Those are all. While a control node has the previous release, a worker may lack the other workers.
@@ -48,12 +52,17 @@ pub struct InstancePort<'a> {
 ///
 /// A node on loopback tells its instances that address, and an agent that is not root has no firewall.
 pub(crate) fn has_closed_ports(view: &View, id: &InstanceId, assignment: &Assignment) -> bool {
-    let is_private = |group: &Entry<Group>| group.spec.public == Some(false) && group.spec.host_address.is_none();
+    let is_private = |spec: &spec::Group| spec.public == Some(false) && spec.host_address.is_none() && has_port(spec);
     let has_firewall = view.nodes.get(&assignment.node).is_none_or(|node| node.user.is_none());
     assignment.workload.sandbox().is_none()
-        && view.groups.get(&id.group).is_none_or(is_private)
+        && view.groups.get(&id.group).is_none_or(|group| is_private(&group.spec))
         && has_firewall
         && !is_on_loopback(assignment)
+}
+
+/// Every instance is given a number, which another program can have if the group does not use it.
+fn has_port(group: &spec::Group) -> bool {
+    group.service.is_some() || uses_port(group) || group.node_ports().fixed().is_some()
 }
 
 /// Whether an instance is told an address that no other host reaches.
@@ -79,10 +88,14 @@ impl NodeSandboxes {
         let of_tunnels = view.tunnels.values().map(|tunnel| tunnel.endpoint.ip());
         let proxy = route::settings(view);
         let of_tcp_routes = view.routes.values().filter_map(|route| route.spec.port);
+        let is_running = |id: &InstanceId| {
+            view.instances.get(id).is_some_and(|life| life.node == *node && life.phase == Phase::Running)
+        };
         NodeSandboxes {
             assignments: own().map(|(id, assignment)| (id.clone(), assignment.clone())).collect(),
             groups: own().filter_map(|(id, _)| Some((id.group.clone(), view.groups.get(&id.group)?.clone()))).collect(),
             commands,
+            starting: closed.iter().filter(|id| !is_running(id)).cloned().collect(),
             closed,
             node_addresses: of_nodes.chain(further).chain(of_members).chain(of_tunnels).collect(),
             knows_all_nodes: format::is_current(view),
@@ -115,6 +128,17 @@ impl NodeSandboxes {
             Some((id, _)) => self.assignments.get(id).is_some_and(|assignment| assignment.workload.sandbox().is_none()),
             None => self.groups.get(&container.group).is_some_and(|group| group.spec.app_sandbox.is_none()),
         }
+    }
+
+    /// Whether a container is an instance with closed ports.
+    pub fn is_closed(&self, container: &ContainerAddress) -> bool {
+        container.instance.as_ref().is_some_and(|(id, _)| self.closed.contains(id))
+    }
+
+    /// Where the instances with closed ports will listen that do not run yet.
+    pub fn sockets_to_close(&self) -> impl Iterator<Item = SocketAddr> {
+        let assignments = self.starting.iter().map(|id| &self.assignments[id]);
+        assignments.filter_map(|it| Some(SocketAddr::new(it.address.parse().ok()?, it.port)))
     }
 
     /// The ports of all instances of the node.

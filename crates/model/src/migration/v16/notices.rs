@@ -89,7 +89,7 @@ pub(in crate::migration) fn notices(records: &Records) -> Vec<String> {
 
 /// Those of the cluster's spec that run as the agent's user.
 fn groups_without_user(records: &Records) -> BTreeSet<&str> {
-    groups_of_cluster(records, |spec| spec["user"].is_null() && spec["provider"] != "docker")
+    groups_of_cluster(records, |spec| spec["user"].is_null() && spec["provider"] != "docker" && spec["once"] != true)
 }
 
 /// Those of the cluster's spec that have a port.

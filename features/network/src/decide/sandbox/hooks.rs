@@ -52,7 +52,7 @@ impl RuleWriter<'_> {
         }
         rules.push(self.go_to(ChainName::Target, &format!("-i {BRIDGE_PREFIX}+")));
         rules.extend(self.calls_to_containers());
-        rules.extend(self.calls_to_closed_ports());
+        rules.push(self.call(ChainName::Closed, ""));
         rules.push(self.deny_routed_strangers());
         rules
     }

@@ -1,7 +1,7 @@
-//! The calls to instances. Only the nodes reach a sandbox, at whatever port it listens, and the closed ports of the others.
+//! The calls to an app. Only the nodes reach it, at whatever port it listens.
 
 use super::verdict::ANY_MARK;
-use super::writer::{ChainName, RuleWriter, called_ports, sent_by};
+use super::writer::{ChainName, RuleWriter, TUNNEL, called_ports, sent_by};
 use crate::decide::chains::Chain;
 use regrow_control::features::network::InstancePort;
 use regrow_model::Name;
@@ -9,9 +9,6 @@ use regrow_model::link;
 use regrow_model::sandbox::{BRIDGE_PREFIX, user_id};
 use regrow_model::spec::{Firewall, Ports};
 use std::collections::BTreeSet;
-
-/// The interfaces of the private network.
-const TUNNEL: &str = "regrow+";
 
 impl RuleWriter<'_> {
     pub(super) fn incoming(&self) -> Vec<Chain> {
@@ -31,18 +28,6 @@ impl RuleWriter<'_> {
                 let sockets = self.socket(own.address, own.port);
                 rules.extend(sockets.iter().map(|socket| self.go_to(ChainName::Caller, socket)));
             }
-        }
-        rules
-    }
-
-    /// Many programs listen on all addresses, whatever they are told. The proxy can have the same port at another address.
-    pub(super) fn calls_to_closed_ports(&self) -> Vec<String> {
-        let mut rules = Vec::new();
-        for own in self.ports.iter().filter(|port| port.is_closed) {
-            let has_one_address = own.is_bridged || self.inputs.sandboxes.route_ports.contains(&own.port);
-            let sockets = self.socket(own.address.filter(|_| has_one_address), own.port);
-            rules
-                .extend(sockets.iter().map(|socket| self.go_to(ChainName::Caller, &format!("! -i {TUNNEL} {socket}"))));
         }
         rules
     }

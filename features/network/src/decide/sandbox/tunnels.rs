@@ -9,7 +9,7 @@ const TUNNEL_PROTOCOLS: [u8; 5] = [4, 41, 47, 50, 51];
 
 impl RuleWriter<'_> {
     pub(super) fn skip_tunnel_packets(&self) -> Vec<String> {
-        let mut ports = self.tunnel_ports.clone();
+        let mut ports = self.facts.tunnel_ports.clone();
         // The rules are loaded before the private network has its socket.
         ports.extend(self.inputs.network.own_tunnel().map(|own| own.endpoint.port()));
         let by_port = ports.iter().map(|port| format!("! -o lo -p udp --sport {port} -j RETURN"));

@@ -12,6 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
 const PROTOCOLS: [&str; 2] = ["tcp", "udp"];
+/// The interfaces of the private network.
+pub(super) const TUNNEL: &str = "regrow+";
 pub(super) const TO_THIS_NODE: &str = "-m addrtype --dst-type LOCAL";
 
 /// Everything that the rules of a node follow from.
@@ -22,12 +24,22 @@ pub(crate) struct SandboxInputs<'a> {
     pub(crate) containers: &'a [ContainerAddress],
 }
 
+/// What the rules need to know of the node's kernel.
+pub(crate) struct NodeFacts {
+    /// See [`tunnel_ports`](super::tunnel_ports).
+    pub(crate) tunnel_ports: BTreeSet<u16>,
+    /// See [`container_bridges`](super::container_bridges).
+    pub(crate) container_bridges: BTreeSet<String>,
+    /// The ports that an instance is to get, and another program holds.
+    pub(crate) taken_ports: BTreeSet<u16>,
+}
+
 /// Writes the chains of one family.
 pub(super) struct RuleWriter<'a> {
     pub(super) id: &'a str,
     pub(super) family: IpFamily,
     pub(super) inputs: &'a SandboxInputs<'a>,
-    pub(super) tunnel_ports: &'a BTreeSet<u16>,
+    pub(super) facts: &'a NodeFacts,
     pub(super) apps: BTreeMap<Name, AppTraffic>,
     pub(super) ports: BTreeSet<InstancePort<'a>>,
 }
@@ -44,6 +56,7 @@ pub(super) enum ChainName {
     Reply,
     Listener,
     Caller,
+    Closed,
     Allow,
     Deny,
 }
