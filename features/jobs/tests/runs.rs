@@ -623,9 +623,9 @@ async fn playbooks() {
     assert_eq!((end.state, end.result.recap.len()), (State::Succeeded, 1), "{}", end.why);
     place.write("nobody.ini", "[empty]\n");
     let order = json!({"task": {"ansible": {"play": {"playbook": "site.yaml"}, "inventory": {"file": "nobody.ini"}}}});
-    let (end, lines) = place.carry_out(order).await;
-    assert_eq!(end.state, State::Succeeded, "as Ansible has it: {}", end.why);
-    assert_eq!(texts(&lines, Stream::Regrow), ["[no host was worked on]"]);
+    let (end, _) = place.carry_out(order).await;
+    assert_eq!(end.state, State::Failed);
+    assert!(end.why.contains("no task ran on any host"), "{}", end.why);
     // Ansible alone would take this for the union of two patterns.
     let (end, _) = place.carry_out(task(json!(["one:two"]), true)).await;
     assert_eq!(end.state, State::Failed);

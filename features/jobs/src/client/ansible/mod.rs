@@ -16,7 +16,7 @@ use super::{TaskResult, Try, failed_hosts, folder};
 use events::Events;
 use reason::Reason;
 use regrow_model::observed::WorldError;
-use regrow_model::run::{AnsibleTask, Inventory, Play, Stream};
+use regrow_model::run::{AnsibleTask, Inventory, Play};
 use regrow_node::error::io_error;
 use regrow_sys::random::random;
 use regrow_text::{Secret, truncated};
@@ -93,10 +93,12 @@ impl Try<'_> {
         let heard = OutputHandlers::new(&mut tell, &mut hear);
         let ended = process::run(&self.runs.program, program, self.reins.clone(), self.sink, heard).await;
         let recap = events.recap();
-        // Ansible's exit code decides success: a playbook may ignore a host's failure, and tags may match nothing.
+        // Ansible's exit code decides success: a playbook may ignore a host's failure. It is also 0 if nothing has run.
         let has_succeeded = matches!(ended, Ended::Exited { code: 0, .. });
         if has_succeeded && recap.is_empty() {
-            self.sink.send(self.sink.text(Stream::Regrow, "[no host was worked on]")).await;
+            return TaskResult::refused(
+                "no task ran on any host: check the play's `hosts`, the inventory and the tags",
+            );
         }
         let reason = || reason.told().map(|why| truncated(&self.sink.masked(why), WHY_BYTES_MAX));
         let why = if has_succeeded { None } else { failed_hosts(&recap).or_else(reason) };
