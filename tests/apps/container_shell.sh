@@ -18,7 +18,7 @@ cp /bin/busybox shop/bin
 for program in sh cat id sleep stty httpd; do ln -s busybox shop/bin/$program; done
 echo nobody:x:65534:65534::/:/bin/sh >shop/etc/passwd
 echo 1 >shop/version
-printf 'FROM scratch\nCOPY . /\nVOLUME /cache\nCMD ["httpd", "-f", "-p", "3000"]\n' >shop/Dockerfile
+printf 'FROM scratch\nCOPY . /\nVOLUME /var/cache\nCMD ["httpd", "-f", "-p", "3000"]\n' >shop/Dockerfile
 cat >shop/regrow.yaml <<'END'
 app: shop
 external: [a, b]

@@ -47,6 +47,8 @@ echo 'KEY=key-of-staging' >shop/.env
 staging() { deploy --as staging "$@"; }
 has 'group/web would share the port 8001.*copies.staging' exits 3 staging --domain staging.test --env-file shop/.env
 echo 'copies: {staging: {environment: {GREETING: hi}, groups: {web: {port: 8002}}}}' >>shop/regrow.yaml
+has '`URL` .* the same server.*copies.staging' exits 3 staging --domain staging.test --env-file shop/.env
+sed -i 's|GREETING: hi|&, URL: "pg://shop:${secret.db}@db"|' shop/regrow.yaml
 has 'regrow secret set staging-db' exits 3 staging --domain staging.test --env-file shop/.env
 echo other | regrow secret set staging-db
 has 'are both for shop.test' exits 3 staging --domain shop.test --env-file shop/.env

@@ -30,8 +30,9 @@ printf 'FROM scratch\nCOPY busybox /\nVOLUME /data /tmp\n' >base/Dockerfile
 docker build --tag base base
 printf 'FROM base\nEXPOSE 80\nCMD ["/busybox", "httpd", "-f"]\n' >notes/Dockerfile
 regrow deploy -C notes --build local 2>said
-has 'group/notes-web has its own volume /data.*notes-web-data:/data' cat said
-lacks 'volume /tmp' cat said
+lacks warning cat said
+has 'notes-web-0 .* notes-web-data' regrow data ls
+has 'size: 1.*notes-web-data:/data"\]|notes-web-data:/data"\].*size: 1' regrow deploy -C notes --build local --print
 echo 'services: {web: {image: base, scale: 2}}' >blog/compose.yaml
 has 'own volume /data.*one replica' plan blog --file compose.yaml
 echo 'services: {web: {image: base}}' >blog/compose.yaml

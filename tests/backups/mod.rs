@@ -118,6 +118,12 @@ mod long {
     }
 
     #[test]
+    fn an_app_without_a_spec_keeps_its_uploads() {
+        needs!(SHOP, "busybox");
+        run("backups/uploads.sh", 3, &["restic"], &[]);
+    }
+
+    #[test]
     fn data_moves_with_every_acknowledged_write() {
         needs!(SHOP, "python3");
         run("backups/moves.sh", 4, &["restic"], &[]);

@@ -71,7 +71,14 @@ node_apps() {
 other_apps() {
     write wiki/index.php '<?php echo $_SERVER["HTTPS"], " ", $_SERVER["REQUEST_URI"];'
     write wiki/composer.json '{}'
+    write wiki/.htaccess '<FilesMatch "^notes\.">' 'Require all denied' '</FilesMatch>' 'RewriteRule ^old/kept - [L]' 'RewriteRule ^old/ - [F,L]'
+    write 'wiki/my data/open/.htaccess' 'Require all granted'
+    write 'wiki/my data/.htaccess' $'Deny from all\r' '<Files *.png>' 'Allow from all' '</Files>'
+    denied=(notes.txt old/a.txt 'my data/users.json' 'my data/run.php')
+    for file in "${denied[@]}" 'my data/logo.png' 'my data/open/a.txt' old/kept.txt new/old/a.txt; do write "wiki/$file" served; done
     publish wiki
+    for file in "${denied[@]}" 'my data/run.php/a.png'; do has '404 Not Found' visit "wiki/${file/ /%20}"; done
+    for file in my%20data/logo.png my%20data/open/a.txt old/kept.txt new/old/a.txt; do is served visit "wiki/$file"; done
     is 'on /page?id=1' visit 'wiki/page?id=1'
     has '404 Not Found' visit wiki/composer.json
 

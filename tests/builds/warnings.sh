@@ -12,6 +12,10 @@ write blog/site/settings.py 'DATABASES = {"default": {"ENGINE": "django.db.backe
 # As from `pip freeze >` in PowerShell.
 printf 'Django\r\n' | iconv -t UTF-16 >blog/requirements.txt
 has 'Detected Django.*keeps db.sqlite3, photos' plan blog
+sqlite3 blog/help.db 'create table pages (text)'
+has 'keeps db.sqlite3, help.db, photos' plan blog
+has 'keeps photos\.' plan blog --db postgres
+has 'the app has its own DATABASE_URL' exits 3 plan blog --db postgres --env-file <(echo DATABASE_URL=postgres://old.test)
 write blog/Procfile 'web: gunicorn site.wsgi'
 has 'nothing migrates the database; add `release: ' plan blog
 write blog/photos/logo.png ''
@@ -32,4 +36,4 @@ write shop/Procfile 'web: perl server.pl'
 write shop/version one
 cp "$REPOSITORY/tests/apps/server.pl" shop
 echo STATUS=400 >>mirrors.env
-has 'status 400.*ALLOWED_HOSTS' publish shop
+has 'status 400.*ALLOWED_HOSTS' exits 1 publish shop

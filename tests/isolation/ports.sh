@@ -96,6 +96,7 @@ is 'stranger: []' stranger 'open untracked udp 10.77.0.2:9200'
 echo "--- a renamed app and its copies count under both names"
 regrow app rename shop store
 sed -i 's/^app: shop/app: store/; s/shop-/store-/g' shop/regrow.yaml
+echo 'copies: {staging: {external: [blog-feed]}}' >>shop/regrow.yaml
 deploy --as staging --dry-run
 sed -i 's/shared_with: ../shared_with: [store]/' blog/regrow.yaml
 regrow deploy -C blog --dry-run

@@ -2,7 +2,7 @@
 # shellcheck source=tests/support/lib.sh
 . "$REPOSITORY/tests/support/lib.sh"
 
-spec() { # GROUP_KEYS: the instances of `web` print what is appended to the file `input`. Further sections come from stdin.
+spec() { # GROUP_KEYS FLAG…: the instances of `web` print what is appended to the file `input`. Further sections come from stdin.
     touch input
     cat >regrow.yaml <<END
 cluster: shop
@@ -12,7 +12,7 @@ jobs:
   report: {exec: {command: [echo, '{"rows":7}']}}
 $(cat)
 END
-    regrow apply --wait 60s
+    regrow apply --wait 60s "${@:2}"
 }
 
 numbered() { seq -f '{"n":%.0f,"status":200}' "$1" "$2"; }

@@ -33,7 +33,8 @@ start 1 load regrow logs load --into old slow
 soon is '["-1","0","async"]' settings old
 has 'another load' exits 3 regrow logs load --into old old.jsonl
 stop KILL load
-spec 'size: 0' </dev/null
+has 'would end the shipping of logs' exits 3 spec 'size: 0' </dev/null
+spec 'size: 0' --drop-protection </dev/null
 stop KILL n1
 agent 1
 soon is '["7s","2",null]' settings old

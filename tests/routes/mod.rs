@@ -51,6 +51,7 @@ scenarios! {
     a_post_is_sent_once: "once.sh" on 1 needs PROXY;
     a_slow_client_holds_no_worker: "buffer.sh" on 1 needs PROXY;
     the_options_of_a_route_work: "options.sh" on 2 needs PROXY;
+    a_server_outside_is_verified: "outside.sh" on 2 needs PROXY;
     visitors_are_steered_without_dns: "steering.sh" on 3 needs PROXY;
     a_change_disturbs_no_other_route: "reloads.sh" on 1 needs PROXY;
     an_update_of_haproxy_is_loaded: "update.sh" on 1 needs PROXY, "busybox";

@@ -29,7 +29,15 @@ pub fn read(path: &Path) -> Result<Bundle, Failure> {
     let sources = template_sources(&spec, &real)?;
     let text = |folder: &Path| folder.to_str().map(str::to_owned).ok_or_else(|| not_utf8(folder));
     let real_root = if real == named { None } else { Some(text(&real)?) };
-    let bundle = Bundle { root: text(&named)?, real_root, replace_cluster: None, orphan_data: false, files, sources };
+    let bundle = Bundle {
+        root: text(&named)?,
+        real_root,
+        replace_cluster: None,
+        orphan_data: false,
+        drop_protection: false,
+        files,
+        sources,
+    };
     bundle.resolve().map_err(|errors| refusal(path, &errors, &bundle.files))?;
     Ok(bundle)
 }

@@ -16,7 +16,7 @@ pub enum DetectError {
     #[error("this workspace has several apps: {0}\n  deploy each one from its own folder")]
     SeveralApps(String),
     #[error(
-        "only Heroku has its PHP servers\n  write `regrow-php FOLDER` in place of that command; it reads no .htaccess"
+        "only Heroku has its PHP servers\n  write `regrow-php FOLDER` in place of that command; of an .htaccess, it follows only the denials"
     )]
     HerokuPhp,
     #[error("cannot read {file}: {why}")]

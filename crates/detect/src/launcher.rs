@@ -1,6 +1,6 @@
 //! The files that a build adds to an app, so that its commands find their runtime and their servers.
 
-use crate::BuildPlan;
+use crate::{BuildPlan, Source};
 use regrow_model::app::LAUNCHER;
 use regrow_text::shell::quoted;
 use std::collections::BTreeMap;
@@ -13,11 +13,12 @@ pub(crate) const PHP_SERVER: &str = "regrow-php";
 
 /// The launcher is the same for all apps, because a change of it restarts their databases too. It reads this file.
 const SETTINGS: &str = ".regrow-env";
-const PROGRAMS: [(&str, &str); 5] = [
+const PROGRAMS: [(&str, &str); 6] = [
     (STATIC_SERVER, include_str!("scripts/static.sh")),
     (PHP_SERVER, include_str!("scripts/php.sh")),
     ("regrow-venv-run", include_str!("scripts/venv_run.sh")),
     ("regrow-nginx", include_str!("scripts/nginx.sh")),
+    ("regrow-htaccess", include_str!("scripts/htaccess.awk")),
     ("regrow_django.py", include_str!("scripts/regrow_django.py")),
 ];
 
@@ -29,6 +30,11 @@ pub fn generated_files(plan: &BuildPlan, seeded: &[String]) -> BTreeMap<String, 
     files.insert(LAUNCHER.to_owned(), include_str!("scripts/launcher.sh").to_owned());
     files.insert(SETTINGS.to_owned(), settings);
     files
+}
+
+/// Whether nothing runs but a server for the app's files.
+pub fn is_static_site(source: &Source<'_>) -> bool {
+    !source.has("Procfile") && crate::start(source).is_ok_and(|start| start.command.contains(STATIC_SERVER))
 }
 
 pub(crate) fn is_part(path: &str) -> bool {

@@ -5,13 +5,8 @@ use crate::language::python;
 use crate::source::{capture, folder_of, path_in};
 use regrow_model::app::join;
 
-/// The paths that must outlive a release. `found`: the databases in the developer's folder, or else a name in the code.
+/// The paths that must outlive a release. `found`: the databases in the developer's folder, and the names in the code.
 pub fn kept_paths(source: &Source<'_>, found: &[&str]) -> Vec<String> {
-    // A database among the files of a static site is a download.
-    let is_static = crate::start(source).is_ok_and(|start| start.command.contains(crate::launcher::STATIC_SERVER));
-    if is_static && !source.has("Procfile") {
-        return Vec::new();
-    }
     if source.has("config/application.rb") {
         return Vec::from_iter(of_rails(source));
     }
@@ -20,23 +15,30 @@ pub fn kept_paths(source: &Source<'_>, found: &[&str]) -> Vec<String> {
         return Vec::from_iter(is_default.then(|| "database/database.sqlite".to_owned()));
     }
     let paths = found.iter().filter_map(|path| join("", path)).filter(|path| !path.contains(['$', '{', '%', '*']));
-    paths.flat_map(|path| if path.contains('/') { vec![path] } else { places_of(source, path) }).collect()
+    let of_name = |name: String| ignored_path(source, &name).into_iter().chain(places_of(source, name)).collect();
+    paths.flat_map(|path| if path.contains('/') { vec![path] } else { of_name(path) }).collect()
 }
 
-/// The folder for uploads in Django's settings. A fresh clone does not have it yet.
-pub fn upload_folder(source: &Source<'_>) -> Option<String> {
-    let script = python::manage_script(source)?;
-    let mut settings = source.find(|name| name.ends_with(".py")).into_iter().filter(|path| path.contains("settings"));
-    let folder = settings.find_map(|path| {
-        capture(r#"^MEDIA_ROOT *=[^"'\n]*BASE_DIR[ ,/]+["']([\w/-]+)["']\)?\s*$"#, &source.code(path))
-    })?;
-    join(folder_of(script), &folder)
+/// The commands in Node's script `build` that migrate. There they reach only a copy of the database.
+pub fn migration_in_build(source: &Source<'_>) -> Option<String> {
+    let manifest = source.json("package.json");
+    let is_migration =
+        |command: &&str| ["migrat", "db push", "db:push", "drizzle-kit push"].iter().any(|word| command.contains(word));
+    let commands =
+        Vec::from_iter(manifest["scripts"]["build"].as_str()?.split("&&").map(str::trim).filter(is_migration));
+    (!commands.is_empty()).then(|| commands.join(" && "))
 }
 
 /// The developer's own files are those of the environment `development`.
 fn of_rails(source: &Source<'_>) -> Option<String> {
     let path = capture(r"^[^#\n]*database: *([\w/]*production\.sqlite3)", &source.code("config/database.yml"))?;
     if path.starts_with("storage/") { Some("storage".to_owned()) } else { join("", &path) }
+}
+
+/// The code can join a name to any folder, and `.gitignore` often has the whole path.
+fn ignored_path(source: &Source<'_>, name: &str) -> Option<String> {
+    let pattern = format!(r"^/?((?:[\w.-]+/)+{})\*?\s*$", regex::escape(name));
+    join("", &capture(&pattern, &source.code(".gitignore"))?)
 }
 
 /// Some libraries have changed the folder that a bare name means, so both are kept.

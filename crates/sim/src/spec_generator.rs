@@ -245,6 +245,7 @@ impl SpecGenerator {
             real_root: None,
             replace_cluster: None,
             orphan_data: false,
+            drop_protection: false,
             shows_no_plan: false,
             sources,
             images: BTreeMap::new(),

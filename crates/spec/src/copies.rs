@@ -4,7 +4,7 @@ use super::diagnostic::{Wrong, Wrongs};
 use super::short_forms::take;
 use super::tree::{Member, Node, Value};
 use regrow_model::Name;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 const HELP: &str = "for example `copies: {staging: {groups: {web: {size: 1}}}}`";
 
@@ -24,6 +24,29 @@ pub(super) fn select(root: &mut Node, stage: Option<&str>, wrong: &mut Wrongs) {
                 wrong.push(Wrong::new(copy.key_place, "a copy has keys of the spec").path(&path).help(HELP));
             }
         }
+    }
+}
+
+/// The paths of all keys in the entry for `stage`, such as `groups.web.size`.
+pub(super) fn named_keys(root: &Node, stage: &str) -> BTreeSet<String> {
+    let copies = members(root).iter().filter(|section| section.key == "copies");
+    let entries = copies.flat_map(|section| members(&section.node)).filter(|copy| copy.key == stage);
+    let mut pending = Vec::from_iter(entries.map(|copy| (String::new(), &copy.node)));
+    let mut paths = BTreeSet::new();
+    while let Some((above, node)) = pending.pop() {
+        for member in members(node) {
+            let path = format!("{above}{}", member.key);
+            pending.push((format!("{path}."), &member.node));
+            paths.insert(path);
+        }
+    }
+    paths
+}
+
+fn members(node: &Node) -> &[Member] {
+    match &node.value {
+        Value::Map(members) => members,
+        Value::Scalar(..) | Value::List(_) => &[],
     }
 }
 

@@ -26,6 +26,8 @@ pub struct AppSpec {
     pub spec: Spec,
     /// For a copy, the spec without those keys.
     pub original: Option<Spec>,
+    /// For a copy, the paths of those keys, such as `groups.web.size`.
+    pub named_keys: BTreeSet<String>,
     /// The groups that run an additional instance during an update.
     pub may_surge: BTreeSet<Name>,
 }
@@ -56,12 +58,11 @@ pub fn load_as(files: &[SourceFile], stage: Option<&str>) -> Result<Spec, Vec<Di
 /// The spec of an app. With a `stage`, that of its copy and that of the app itself, from one parse.
 pub fn load_app(files: &[SourceFile], stage: Option<&str>) -> Result<AppSpec, Vec<Diagnostic>> {
     let (root, wrong) = parse(files, SPEC_NODES_MAX)?;
-    if stage.is_none() {
-        return checked(files, root, None, wrong);
-    }
-    let copy = checked(files, root.clone(), stage, wrong)?;
+    let Some(stage) = stage else { return checked(files, root, None, wrong) };
+    let copy = checked(files, root.clone(), Some(stage), wrong)?;
+    let named_keys = copies::named_keys(&root, stage);
     let original = checked(files, root, None, Wrongs::default())?;
-    Ok(AppSpec { original: Some(original.spec), ..copy })
+    Ok(AppSpec { original: Some(original.spec), named_keys, ..copy })
 }
 
 fn read(files: &[SourceFile], values: usize, stage: Option<&str>) -> Result<Spec, Vec<Diagnostic>> {
@@ -112,7 +113,7 @@ fn checked(
         if wrong.is_empty() {
             let may_surge = short_forms::complete(&mut spec, &At::root(&root));
             app::complete(&mut spec, &variables);
-            return Ok(AppSpec { spec, original: None, may_surge });
+            return Ok(AppSpec { spec, original: None, named_keys: BTreeSet::new(), may_surge });
         }
     }
     Err(told(files, wrong))

@@ -62,7 +62,10 @@ fn a_shipped_file_never_hides_data() {
 #[test]
 fn the_passwords_of_a_build_stay_out_of_the_spec() {
     let spec = deployed("web: {build: {args: [NPM_TOKEN, 'URL=a:${NPM_TOKEN}', MODE=fast]}}", "", App::default());
-    assert_eq!(spec["groups"]["shop-web"]["build"], json!({"args": {"MODE": "fast"}}));
+    assert_eq!(
+        spec["groups"]["shop-web"]["build"],
+        json!({"args": {"MODE": "fast"}, "variables": ["NPM_TOKEN", "URL"]})
+    );
 }
 
 /// The spec for these services, beside a file named `other`.

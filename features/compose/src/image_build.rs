@@ -26,7 +26,10 @@ pub(crate) fn translate(project: &Project<'_>, build: &Node) -> Result<ImageSour
         let is_confidential = node.needs_more_than(&harmless)
             || is_password(name) && (value.is_none() || node.needs_more_than(&Variables::new()));
         match value.or(project.variables.get(name).map(String::as_str)) {
-            Some(value) if is_confidential => keep_out_of_spec(project, node, name, value)?,
+            Some(value) if is_confidential => {
+                keep_out_of_spec(project, node, name, value)?;
+                options.variables.insert(name.to_owned());
+            }
             Some(value) => _ = options.args.insert(name.to_owned(), value.to_owned()),
             None => {}
         }

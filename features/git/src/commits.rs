@@ -57,12 +57,13 @@ impl Repositories {
         let app = self.apps.agent.report(move |snapshot| running(&snapshot.view, &name, this_node)).await?;
         let folder = if deploy.wanted.preview_of.is_some() { &self.preview_builds } else { &self.builds };
         // Sizes and domains come from the commit and from the cluster's spec.
-        let Settings { node, is_released, data, has_database_url, .. } = app.settings;
+        let Settings { node, is_released, data, volumes, has_database_url, .. } = app.settings;
         let Settings { sandbox, rootless_user, builds_locally, skips_compose_override, .. } = app.settings;
         let settings = Settings {
             node,
             is_released,
             data,
+            volumes,
             has_database_url,
             sandbox,
             rootless_user,

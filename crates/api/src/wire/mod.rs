@@ -31,6 +31,9 @@ pub struct Bundle {
     /// Instances may start without the data that they had. Without it such a spec is refused.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub orphan_data: bool,
+    /// Off-site backups, notifications, logins and the shipping of logs may end. Without it such a spec is refused.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub drop_protection: bool,
     /// The spec's files: name and text.
     pub files: Vec<(String, String)>,
     /// Texts of template sources, by the name that the spec gives them.
@@ -50,7 +53,8 @@ impl Bundle {
     pub fn resolve_within(&self, limit: apply::SizeLimit) -> Result<Resolved, ResolveErrors> {
         let resolved = apply::resolve_within(&self.root, &self.files, &self.sources, limit)?;
         let (real_root, replace_cluster) = (self.real_root.clone(), self.replace_cluster.clone());
-        Ok(Resolved { real_root, replace_cluster, orphan_data: self.orphan_data, ..resolved })
+        let Bundle { orphan_data, drop_protection, .. } = *self;
+        Ok(Resolved { real_root, replace_cluster, orphan_data, drop_protection, ..resolved })
     }
 }
 

@@ -19,11 +19,17 @@ const IMAGES_KEPT: usize = 3;
 /// Variables with these beginnings would act on the program `docker` itself.
 const OF_DOCKER: [&str; 6] = ["PATH", "HOME", "DOCKER_", "BUILDX_", "BUILDKIT_", "LD_"];
 
+/// Frameworks give the variables with these beginnings to every browser.
+const PUBLIC_PREFIXES: [&str; 7] =
+    ["PUBLIC_", "NEXT_PUBLIC_", "NUXT_PUBLIC_", "EXPO_PUBLIC_", "VITE_", "REACT_APP_", "GATSBY_"];
+/// Variables with these ends choose a mode or a tool, as `NODE_ENV` and `RUBY_VERSION` do.
+const PUBLIC_SUFFIXES: [&str; 2] = ["_ENV", "_VERSION"];
+
 /// The inputs of a build that are not in the spec. It can have secrets, so it has no `Debug`.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct ImageOptions {
-    /// For the build's secrets, and for each `ARG` of the Dockerfile that its `args` lack.
+    /// For the build's secrets, and for the `ARG` lines that may have them.
     pub variables: BTreeMap<String, String>,
     /// Takes the newest base images.
     pub pull: bool,
@@ -45,6 +51,19 @@ pub struct ImageFacts {
 }
 
 impl<'a> Slug<'a> {
+    /// Refuses a Dockerfile that asks for one of these variables, and may not have it. Its build would go on without the value.
+    pub fn check_image_variables(&self, source: &ImageSource, variables: &BTreeSet<String>) -> Result<()> {
+        let asked = open_arguments(&self.folder.join(dockerfile_of(source)?), source);
+        let Some(name) = asked.iter().find(|name| variables.contains(*name) && !may_be_in_image(source, name)) else {
+            return Ok(());
+        };
+        Err(Error::Input(format!(
+            "the Dockerfile has `ARG {name}`, and anybody who has the image could read the app's value of it\n  \
+             in the spec (`regrow deploy --print`), give the group `build: {{variables: [{name}]}}` to pass it, or \
+             `build: {{args: {{{name}: ''}}}}` to leave it out"
+        )))
+    }
+
     /// Builds an image with this machine's Docker, and adds it.
     pub fn add_image(&mut self, app: &Name, source: &ImageSource, options: &ImageOptions) -> Result<()> {
         let copy = self.scratch.folder("context")?;
@@ -194,12 +213,8 @@ fn add_options(build: &mut Command, dockerfile: &Path, source: &ImageSource, opt
     build.args(options.pull.then_some("--pull"));
     build.args(options.no_cache.then_some("--no-cache"));
     build.args(source.build.args.iter().map(|(name, value)| format!("--build-arg={name}={value}")));
-    let text = regrow_text::read(dockerfile).unwrap_or_default();
-    let is_free = |name: &&str| {
-        !source.build.args.contains_key(*name) && !OF_DOCKER.iter().any(|prefix| name.starts_with(prefix))
-    };
-    let declared = arguments_of("ARG", &text).filter_map(|word| word.split('=').next()).filter(is_free);
-    for (name, value) in declared.filter_map(|name| options.variables.get_key_value(name)) {
+    let passed = open_arguments(dockerfile, source).into_iter().filter(|name| may_be_in_image(source, name));
+    for (name, value) in passed.filter_map(|name| options.variables.get_key_value(&name)) {
         build.arg(format!("--build-arg={name}")).env(name, value);
     }
     for (number, (id, variable)) in source.build.secrets.iter().enumerate() {
@@ -210,6 +225,21 @@ fn add_options(build: &mut Command, dockerfile: &Path, source: &ImageSource, opt
         build.arg(format!("--secret=id={id},env={passed}")).env("DOCKER_BUILDKIT", "1");
     }
     Ok(())
+}
+
+/// The names of the `ARG` lines that the spec gives no value.
+fn open_arguments(dockerfile: &Path, source: &ImageSource) -> Vec<String> {
+    let text = regrow_text::read(dockerfile).unwrap_or_default();
+    let is_open = |name: &&str| {
+        !source.build.args.contains_key(*name) && !OF_DOCKER.iter().any(|prefix| name.starts_with(prefix))
+    };
+    arguments_of("ARG", &text).filter_map(|word| word.split('=').next()).filter(is_open).map(str::to_owned).collect()
+}
+
+fn may_be_in_image(source: &ImageSource, variable: &str) -> bool {
+    source.build.variables.contains(variable)
+        || PUBLIC_PREFIXES.iter().any(|prefix| variable.starts_with(prefix))
+        || PUBLIC_SUFFIXES.iter().any(|suffix| variable.ends_with(suffix))
 }
 
 fn arguments_of<'a>(instruction: &'a str, dockerfile: &'a str) -> impl Iterator<Item = &'a str> {

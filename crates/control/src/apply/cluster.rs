@@ -40,6 +40,9 @@ pub(super) fn apply(
         if old.is_none() && view.default_network.is_some() && !wanted.network.private {
             difference.fields.push("network.private: true → false".to_owned());
         }
+        if let Some(old) = old.filter(|old| old.name == spec.cluster) {
+            difference.dropped_protections = super::protection::dropped(old, spec);
+        }
         applied.put(difference, Record::Cluster(Box::new(wanted)));
     }
 }

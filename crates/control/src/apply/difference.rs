@@ -1,5 +1,6 @@
 //! What a change of the spec changes, field by field, for people.
 
+use super::protection::Protection;
 use crate::features::data::DataRisk;
 use regrow_model::Ref;
 use schemars::JsonSchema;
@@ -22,6 +23,9 @@ pub struct Difference {
     /// Of one group of an app, the keys of `firewall` that lose an exception. The release's checks cannot notice the loss.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub narrowed_firewall: Vec<String>,
+    /// Of the cluster, the protections that end.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub dropped_protections: Vec<Protection>,
 }
 
 /// What happens to an object.
@@ -39,7 +43,14 @@ pub enum Verb {
 impl Difference {
     /// A difference without warnings.
     pub fn new(object: Ref, verb: Verb, fields: Vec<String>) -> Difference {
-        Difference { object, verb, fields, data_risks: Vec::new(), narrowed_firewall: Vec::new() }
+        Difference {
+            object,
+            verb,
+            fields,
+            data_risks: Vec::new(),
+            narrowed_firewall: Vec::new(),
+            dropped_protections: Vec::new(),
+        }
     }
 
     /// Compares the JSON forms of what is there and what is wanted.
@@ -77,6 +88,9 @@ impl fmt::Display for Difference {
             )?;
             writeln!(f, "      check the app afterwards; `regrow rollback` restores the exception")?;
         }
+        self.dropped_protections
+            .iter()
+            .try_for_each(|protection| writeln!(f, "    warning: this ends {protection}"))?;
         self.data_risks.iter().try_for_each(|risk| writeln!(f, "    warning: {risk}"))
     }
 }

@@ -12,6 +12,12 @@ pub enum OrderError {
     /// It does not fit the data of instances.
     #[error(transparent)]
     Data(#[from] crate::features::data::DataError),
+    /// It ends a protection of the cluster, and that is not confirmed.
+    #[error(transparent)]
+    Unprotected(#[from] super::DroppedProtections),
+    /// The instances of an app would not see the same data.
+    #[error(transparent)]
+    Split(#[from] crate::features::app::SplitData),
     /// A deploy refuses it.
     #[error(transparent)]
     Deploy(#[from] crate::features::app::error::DeployError),

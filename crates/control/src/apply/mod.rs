@@ -11,6 +11,7 @@ mod error;
 pub(crate) mod node;
 mod order;
 mod ports;
+mod protection;
 mod resolve;
 pub(crate) mod resolved;
 mod store;
@@ -25,6 +26,7 @@ pub use difference::{Difference, Verb};
 pub use error::OrderError;
 pub use node::{move_instance, node_goal};
 pub use order::{halt, pause, replace, restart, resume, scale};
+pub use protection::{DroppedProtections, Protection};
 pub use resolved::Resolved;
 
 pub use resolve::{ResolveErrors, SizeLimit, resolve, resolve_within, with_sources};
@@ -79,6 +81,12 @@ pub(crate) fn fits_format(view: &View, recorded: &Recorded) -> Result<(), Unfini
         _ => false,
     };
     if recorded.changes.iter().any(must_wait) { format::require_current(view) } else { Ok(()) }
+}
+
+/// Refuses a plan that ends a protection of the cluster.
+pub fn keeps_protections(differences: &[Difference]) -> Result<(), DroppedProtections> {
+    let dropped = Vec::from_iter(differences.iter().flat_map(|difference| difference.dropped_protections.clone()));
+    if dropped.is_empty() { Ok(()) } else { Err(DroppedProtections(dropped)) }
 }
 
 /// Refuses a spec that would start an instance without its data, unless that is confirmed. To replace the cluster confirms it.

@@ -124,6 +124,7 @@ pub fn with_sources(
             real_root: None,
             replace_cluster: None,
             orphan_data: false,
+            drop_protection: false,
             shows_no_plan: false,
             sources: texts,
             images: BTreeMap::new(),

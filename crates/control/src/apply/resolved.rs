@@ -22,6 +22,9 @@ pub struct Resolved {
     /// Instances may start without the data that they had.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub orphan_data: bool,
+    /// Off-site backups, notifications, logins and the shipping of logs may end.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub drop_protection: bool,
     /// It is applied at the start of an agent, so nobody sees its changes.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub shows_no_plan: bool,

@@ -147,6 +147,9 @@ impl Command {
                 let applied = apply::apply(view, resolved, cause, now);
                 apply::fits_format(view, &applied.recorded)?;
                 apply::keeps_data(view, resolved, &applied)?;
+                if !resolved.drop_protection {
+                    apply::keeps_protections(&applied.differences)?;
+                }
                 Ok((applied.differences, applied.recorded))
             }
             Command::Scale(group, size) => plain(app::scale_group(view, group, *size, cause, now)?),

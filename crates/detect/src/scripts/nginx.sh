@@ -10,6 +10,18 @@ shipped=/runtime/etc/nginx
 cp $shipped/fastcgi_params /run/nginx
 # Browsers refuse a module with an unknown type.
 sed -E 's/[[:space:]]js;/ js mjs;/' $shipped/mime.types >/run/nginx/mime.types
+
+denials=$(cd -- "$1" && find -L . -name .htaccess -type f -print0 2>/dev/null | LC_ALL=C sort -z | xargs -0r regrow-htaccess)
+# shellcheck disable=SC2016 # the variables are nginx's
+[ -z "$denials" ] || denials='
+        set $by_folder "";
+        set $by_name "";
+        set $name "";
+        if ($uri ~ "(?s)/(?<name>[^/]*\.php(?=/)|[^/]*$)") { }
+        if ($name = "") { set $name index.php; }
+'$denials'
+        if ($by_name) { set $by_folder $by_name; }
+        if ($by_folder = deny) { return 404; }'
 case $ADDRESS in *:*) host="[$ADDRESS]" ;; *) host=$ADDRESS ;; esac
 
 cat >/run/nginx/nginx.conf <<END
@@ -47,6 +59,7 @@ $(for kind in client_body proxy fastcgi uwsgi scgi; do echo "    ${kind}_temp_pa
         listen $host:$PORT;
         root /run/nginx/root;
         location ~ /\\.(?!well-known/) { return 404; }
+$denials
 $2
     }
 }

@@ -4,7 +4,7 @@ use crate::Digest;
 use crate::duration::Span;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::str::FromStr;
 
 /// A package of conda-forge: `NAME`, or `NAME=VERSION`.
@@ -63,6 +63,9 @@ pub struct ImageBuild {
     /// The values of `ARG`. Anybody who has the image can read them.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub args: BTreeMap<String, String>,
+    /// The variables of the app that its `ARG` lines get. Anybody who has the image can read them too.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub variables: BTreeSet<String>,
     /// For each id in `RUN --mount=type=secret`, the variable that has its value: one of the app, or of the shell that deploys.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub secrets: BTreeMap<String, String>,

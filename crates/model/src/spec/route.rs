@@ -37,6 +37,10 @@ pub struct Route {
     pub page: bool,
     /// The protocol of the service. Default `http`.
     pub protocol: RouteProtocol,
+    /// With `protocol: https`, whether the service must have a certificate for the request's domain that the nodes trust. It is
+    /// required for a service outside the spec. Default for the spec's own groups: false.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub verify: Option<bool>,
     /// Whether clients must use HTTPS. Default `required`. Addresses and `*` never have it.
     pub https: Https,
     /// Your own certificate. Default: one is ordered for each domain.
@@ -106,6 +110,7 @@ impl Default for Route {
             redirect: None,
             page: false,
             protocol: RouteProtocol::Http,
+            verify: None,
             https: Https::Required,
             certificate: None,
             timeout: Span::secs(60),
@@ -145,7 +150,7 @@ pub(super) enum Domains {
 pub enum RouteProtocol {
     /// HTTP/1.1, with websockets.
     Http,
-    /// The same over TLS. The service's certificate is not verified.
+    /// The same over TLS.
     Https,
     /// HTTP/2 without TLS.
     Http2,

@@ -1,12 +1,12 @@
 use super::replace_cluster::ReplaceCluster;
 use clap::Args;
-use regrow_api::wire::{Applied, Bundle};
+use regrow_api::wire::Applied;
 use regrow_client::bundle;
 use regrow_client::confirm::{can_ask, confirm};
-use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, print, print_json, say};
 use regrow_client::plan::{differences, print_plan};
 use regrow_client::target::Target;
+use regrow_control::apply::{Difference, DroppedProtections, keeps_protections};
 use regrow_control::features::app::Progress;
 use regrow_control::features::data::{DataError, Unconfirmed};
 use regrow_control::features::network::TunnelHealth;
@@ -24,7 +24,8 @@ const NAMED_MAX: usize = 5;
 /// Objects that are no longer in the spec are removed. If the spec has an error,
 /// nothing is changed. A spec with the name of another cluster is refused, unless
 /// --replace-cluster allows it. So is a spec with which an instance could start
-/// without its data, unless --orphan-data confirms that.
+/// without its data, unless --orphan-data confirms that, and one that ends a
+/// protection such as off-site backups, unless --drop-protection does.
 ///
 /// Examples:
 ///   regrow apply
@@ -45,6 +46,9 @@ pub(super) struct Apply {
     /// Confirm a change that leaves data behind, so that an instance can start empty
     #[arg(long)]
     orphan_data: bool,
+    /// Confirm a spec that ends the off-site backups, all notifications, a way to log in or the shipping of logs
+    #[arg(long)]
+    drop_protection: bool,
     /// Wait until all groups and templates are healthy, at most this long
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
     wait: Option<Duration>,
@@ -64,6 +68,8 @@ impl Apply {
             let is_confirmed = self.orphan_data || self.replace_cluster.name.is_some();
             let unconfirmed = Unconfirmed::check(&plan.differences).err().filter(|_| !is_confirmed);
             let refusal = refusal.or(unconfirmed.map(|risks| DataError::Unconfirmed(risks).into()));
+            let dropped = keeps_protections(&plan.differences).err().filter(|_| !self.drop_protection);
+            let refusal = refusal.or(dropped.map(Into::into));
             return refusal.map_or(Ok(()), |why| Err(Failure::new(Code::Refused, why)));
         }
         bundle.replace_cluster = match self.replace_cluster.name {
@@ -73,7 +79,13 @@ impl Apply {
             }
             given => given,
         };
-        bundle.orphan_data = self.orphan_data || can_ask() && ask_about_data(&client, &bundle).await?;
+        bundle.orphan_data = self.orphan_data;
+        bundle.drop_protection = self.drop_protection;
+        if can_ask() {
+            let plan: Applied = client.post("/api/plan", &bundle).await?;
+            bundle.orphan_data = self.orphan_data || ask_about_data(&plan.differences)?;
+            bundle.drop_protection = self.drop_protection || ask_about_protections(&plan.differences)?;
+        }
         let applied: Applied = client.post("/api/apply", &bundle).await?;
         if self.json {
             print_json(&applied)?;
@@ -100,14 +112,21 @@ impl Apply {
 }
 
 /// Asks on the terminal if the spec leaves data behind. Returns whether that was confirmed.
-async fn ask_about_data(client: &Client, bundle: &Bundle) -> Result<bool, Failure> {
-    let plan: Applied = client.post("/api/plan", bundle).await?;
-    let risks = plan.differences.iter().flat_map(|difference| &difference.data_risks);
+fn ask_about_data(differences: &[Difference]) -> Result<bool, Failure> {
+    let risks = differences.iter().flat_map(|difference| &difference.data_risks);
     let lines: String = risks.filter(|risk| risk.orphans_data()).map(|risk| format!("  {risk}\n")).collect();
     if lines.is_empty() {
         return Ok(false);
     }
     confirm(&format!("This change leaves data behind:\n{lines}Apply it?"))?;
+    Ok(true)
+}
+
+/// The same if it ends a protection.
+fn ask_about_protections(differences: &[Difference]) -> Result<bool, Failure> {
+    let Err(DroppedProtections(dropped)) = keeps_protections(differences) else { return Ok(false) };
+    let lines: String = dropped.iter().map(|protection| format!("  {protection}\n")).collect();
+    confirm(&format!("A spec replaces all of the cluster's settings. This one ends:\n{lines}Apply it?"))?;
     Ok(true)
 }
 

@@ -4,7 +4,7 @@ use super::super::diagnostic::Wrongs;
 use super::super::tree::At;
 use super::{Written, field};
 use regrow_model::spec::quoted::quoted;
-use regrow_model::spec::{Buffering, HeaderName, Https, Proxy, Route, RouteMatch, Spec};
+use regrow_model::spec::{Buffering, HeaderName, Https, Proxy, Route, RouteMatch, RouteProtocol, Spec};
 use regrow_model::{Domain, Name};
 use std::collections::BTreeMap;
 
@@ -55,6 +55,7 @@ pub(super) fn check(spec: &Spec, root: &At<'_>, written: &Written<'_>, wrong: &m
         } else {
             destination(route, at, written, wrong);
         }
+        verification(spec, route, at, wrong);
         options(route, at, wrong);
         buffering(route, at, wrong);
         responses(route, at, wrong);
@@ -108,6 +109,19 @@ fn destination(route: &Route, at: &At<'_>, written: &Written<'_>, wrong: &mut Wr
             wrong.value(&at.get("service"), format!("`{name}` is a group, not a service"), help);
         }
         (Some(_), None) | (None, _) => {}
+    }
+}
+
+/// The way to a server outside can lead through anybody's network.
+fn verification(spec: &Spec, route: &Route, at: &At<'_>, wrong: &mut Wrongs) {
+    let is_own = spec.groups.values().any(|group| group.service == route.service);
+    match (route.protocol, route.verify) {
+        (RouteProtocol::Https, None) if !is_own => {
+            let message = "the route does not say whether to verify the certificate of its service";
+            wrong.value(&at.get("protocol"), message, "add `verify: true`, or `verify: false` to trust any server");
+        }
+        (RouteProtocol::Https, _) | (_, None) => {}
+        (_, Some(_)) => wrong.key(&at.get("verify"), "the route has no TLS to verify", "add `protocol: https`"),
     }
 }
 

@@ -253,11 +253,17 @@ pub fn running(view: &View, app: &Name, this_node: Name) -> AppDetails {
         let shared = deploy.wanted.shared("");
         let mounted = groups.iter().flat_map(|(_, group)| &group.spec.volumes).map(|volume| &volume.source);
         let data = groups.iter().flat_map(|(_, group)| &group.spec.data).chain(mounted);
-        found.settings.data = data.filter_map(|path| path.strip_prefix(&shared)).map(str::to_owned).collect();
+        for path in data.filter_map(|path| path.strip_prefix(&shared)).map(str::to_owned) {
+            if !found.settings.data.contains(&path) {
+                found.settings.data.push(path);
+            }
+        }
         found.settings.has_database_url =
             found.variables.contains(DATABASE_URL) || deploy.wanted.spec.environment.contains_key(DATABASE_URL);
-        found.settings.has_database_url |=
-            stored.databases.values().any(|database| database.engine() == Engine::Postgres);
+        found.engines = stored.databases.values().map(|database| database.engine()).collect();
+        found.settings.has_database_url |= found.engines.contains(&Engine::Postgres);
+        let volumes = groups.iter().flat_map(|(_, group)| &group.spec.volumes).filter(|volume| !volume.is_path());
+        found.settings.volumes = volumes.map(|volume| volume.target.clone()).collect();
         found.health = deploy.health(now());
         found.groups_down = deploy.groups_down(now());
         found.postponed = deploy.postponed_updates().collect();

@@ -114,6 +114,29 @@ fn a_database_grows_with_its_cluster_at_the_next_release() {
 }
 
 #[test]
+fn a_database_leaves_the_spec_only_with_a_confirmation() {
+    let mut shop = Shop::with_data(1);
+    shop.push_web("command: [v1]", "db: postgres");
+    shop.push_web("command: [v2]", "");
+    assert!(shop.last().contains("it would stop the database db"), "{}", shop.last());
+    assert_eq!(shop.variables_of_web()["DATABASE_URL"], URL);
+    shop.ask(regrow_control::features::app::Request::Retry);
+    shop.pass(120);
+    assert_eq!(shop.variables_of_web(), json!({}), "{}", shop.last());
+}
+
+#[test]
+fn a_required_database_outlasts_its_line_in_the_spec() {
+    let mut shop = Shop::with_data(1);
+    shop.push_web("command: [v1]", "db: postgres");
+    let change = serde_json::from_value(json!({"databases": {"db": {"require": "postgres"}}})).expect("a change");
+    let inputs = shop.deploy().inputs(Some(&change)).expect("inputs");
+    let build = super::Build::read(inputs, &super::rollout_tests::files("groups: {web: {command: [v2]}}", &[]));
+    let release = build.expect("a build").release(shop.deploy()).expect("a release");
+    assert!(release.settings.databases.contains_key(&name("db")));
+}
+
+#[test]
 fn a_rotation_restarts_only_the_app() {
     let mut shop = Shop::with_data(1);
     shop.push_web("command: [v1]", "db: postgres");

@@ -1,5 +1,6 @@
 //! The spec of an app that has only a Procfile or a Dockerfile.
 
+use super::state_warnings::is_state;
 use regrow_model::app::SandboxChoice;
 use regrow_model::spec::Update;
 use regrow_model::{Domain, Name};
@@ -45,6 +46,9 @@ pub struct Settings {
     /// Its `data` and the mounts that it writes to, as paths in its folder.
     #[serde(default)]
     pub data: Vec<String>,
+    /// The paths in its containers that are Docker's volumes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub volumes: Vec<String>,
     /// It has the variable `DATABASE_URL`.
     #[serde(default)]
     pub has_database_url: bool,
@@ -70,10 +74,6 @@ pub enum ProcfileError {
     NoService,
     #[error("--domain needs a line `web: COMMAND` in the Procfile")]
     NoWeb,
-    #[error(
-        "the app keeps {0} on one node, and its Procfile has several processes\n  remove the new ones, run `regrow deploy --print >regrow.yaml`, and add them there with the same `data` and one node in `placement`"
-    )]
-    SharedData(String),
 }
 
 /// Writes the spec of one app.
@@ -87,7 +87,7 @@ pub struct DefaultSpec<'a> {
 }
 
 impl DefaultSpec<'_> {
-    /// `processes`: each type with its line for the shell. `data`: the paths that its only instance keeps.
+    /// `processes`: each type with its line for the shell. `data`: the paths that it keeps.
     pub fn of_procfile(&self, processes: &[(String, String)], data: &[String]) -> Result<String, ProcfileError> {
         let command = |line: &str| format!("[sh, -c, {}]", json!(line.replace('$', "$$")));
         let find = |wanted: &str| processes.iter().find(|(kind, _)| kind == wanted);
@@ -96,10 +96,7 @@ impl DefaultSpec<'_> {
         if main != "web" && !self.domains.is_empty() {
             return Err(ProcfileError::NoWeb);
         }
-        if let Some(first) = data.first() {
-            if services.count() > 1 {
-                return Err(ProcfileError::SharedData(first.clone()));
-            }
+        if !data.is_empty() && services.clone().count() == 1 && !self.current.has_database_url {
             // A release command could run on another node than the one with the files.
             let migration = find("release").map(|(_, line)| format!("({line}) || exit; ")).unwrap_or_default();
             let keys =
@@ -108,14 +105,25 @@ impl DefaultSpec<'_> {
         }
         let release = find("release")
             .map(|(_, line)| format!("release: {{in: {}, command: {}}}\n", self.name(main), command(line)));
-        let groups: String = services
-            .map(|(kind, line)| self.group(kind, vec![format!("command: {}", command(line))], WEB_SIZE))
-            .collect();
+        let mut on_one_node = Vec::new();
+        if !data.is_empty() {
+            on_one_node.push(format!("data: {}", json!(data)));
+            on_one_node.extend(self.current.node.iter().map(|node| format!("placement: {{nodes: [{}]}}", json!(node))));
+        }
+        let web_size = if data.is_empty() { WEB_SIZE } else { 1 };
+        let keys = |line| [format!("command: {}", command(line))].into_iter().chain(on_one_node.clone()).collect();
+        let groups: String = services.map(|(kind, line)| self.group(kind, keys(line), web_size)).collect();
         Ok(format!("app: {}\n{}groups:\n{groups}", self.app, release.unwrap_or_default()))
     }
 
-    /// `exposed`: the TCP ports of its image. `start_period`: that of its `HEALTHCHECK`.
-    pub fn of_dockerfile(&self, exposed: &[u16], start_period: Option<Duration>, has_own_init: bool) -> String {
+    /// `exposed`: the TCP ports of its image. `volumes`: the paths of its `VOLUME`. `start_period`: that of its `HEALTHCHECK`.
+    pub fn of_dockerfile(
+        &self,
+        exposed: &[u16],
+        volumes: &[String],
+        start_period: Option<Duration>,
+        has_own_init: bool,
+    ) -> String {
         let port = exposed.iter().copied().filter(|port| ![22, 443].contains(port)).min().unwrap_or(PORT);
         let keys = ["provider: docker", "image: .", &format!("init: {}", !has_own_init), &format!("port: {port}")]
             .map(str::to_owned);
@@ -124,7 +132,18 @@ impl DefaultSpec<'_> {
             let seconds = (period + Update::default().health_within.0).as_secs();
             keys.extend([format!("grace: {seconds}s"), format!("update: {{health_within: {seconds}s}}")]);
         }
-        format!("app: {}\ngroups:\n{}", self.app, self.group("web", keys, WEB_SIZE))
+        // A volume with a name would start empty in the place of one that a running container has filled.
+        let paths = if self.current.is_released { &self.current.volumes } else { volumes };
+        let kept = Vec::from_iter(paths.iter().filter(|path| is_state(path)).map(|path| self.volume(path)));
+        keys.extend((!kept.is_empty()).then(|| format!("volumes: {}", json!(kept))));
+        let size = if kept.is_empty() { WEB_SIZE } else { 1 };
+        format!("app: {}\ngroups:\n{}", self.app, self.group("web", keys, size))
+    }
+
+    fn volume(&self, path: &str) -> String {
+        let path = path.trim_end_matches('/');
+        let name = path.replace(|letter: char| !letter.is_ascii_alphanumeric(), "-").to_lowercase();
+        format!("{}{name}:{path}", self.name("web"))
     }
 
     fn group(&self, kind: &str, mut keys: Vec<String>, web_size: u32) -> String {

@@ -109,6 +109,12 @@ pub enum Overlap {
     Resource { object: Ref, resource: String },
     #[error("`{variable}` of group/{group} would lead to group/{server} of the app itself")]
     Address { variable: String, group: Name, server: Name },
+    #[error(
+        "`{variable}` of {object} would lead to the same server as that of the app itself, so it needs a value for the copy"
+    )]
+    Outside { variable: String, object: Ref },
+    #[error("the copy would call `{0}` as the app itself does, so it needs an `external` of its own")]
+    External(Name),
 }
 
 /// Why an object cannot be in a sandbox.

@@ -32,6 +32,8 @@ mod settings_tests;
 mod shared;
 mod spec_cache;
 pub(crate) mod spec_files;
+#[cfg(test)]
+mod split_tests;
 pub(crate) mod state_warnings;
 pub(crate) mod tail;
 #[cfg(test)]

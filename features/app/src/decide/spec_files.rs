@@ -42,7 +42,7 @@ pub(super) fn take(
         group.update.max_surge = 1;
     }
     if let Some(original) = &parsed.original {
-        copy::make(wanted, inputs.default_domain.as_ref(), original, &mut spec)?;
+        copy::make(wanted, inputs.default_domain.as_ref(), original, &parsed.named_keys, &mut spec)?;
     }
     spec.routes.values_mut().for_each(|route| settings.complete_route(route));
     let resolver = Resolver::new(&spec, naming(inputs))?;

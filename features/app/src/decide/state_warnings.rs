@@ -68,11 +68,9 @@ impl AppState<'_> {
 
     fn undeclared_volumes(&self, name: &Name, group: &Group) -> impl Iterator<Item = &String> {
         self.image_volumes.get(name).into_iter().flatten().filter(|path| {
-            let path = Path::new(path);
             let in_memory = group.tmpfs.iter().filter_map(|mount| mount.split(':').next());
             let mut mounted = group.volumes.iter().map(|volume| volume.target.as_str()).chain(in_memory);
-            !mounted.any(|target| path == Path::new(target))
-                && !SCRATCH_FOLDERS.iter().any(|scratch| path.starts_with(scratch))
+            !mounted.any(|target| Path::new(path) == Path::new(target)) && is_state(path)
         })
     }
 
@@ -137,18 +135,27 @@ fn has_several(group: &Group) -> bool {
     group.size > 1 || group.placement.per_node.is_some()
 }
 
-/// The first file that source code opens with SQLite.
-pub(crate) fn sqlite_file_in(code: &str) -> Option<&str> {
-    if !code.to_ascii_lowercase().contains("sqlite") {
-        return None;
-    }
+/// Whether a `VOLUME` of an image can hold state.
+pub(crate) fn is_state(volume: &str) -> bool {
+    !SCRATCH_FOLDERS.iter().any(|scratch| Path::new(volume).starts_with(scratch))
+}
+
+/// The path in a URL such as `sqlite:///app.db`, or Prisma's `file:./app.db`.
+pub(crate) fn sqlite_file_of_url(url: &str) -> Option<&str> {
+    let path = ["sqlite:///", "sqlite3:", "sqlite:", "file:"].iter().find_map(|scheme| url.strip_prefix(scheme))?;
+    path.split('?').next()
+}
+
+/// The files that source code opens with SQLite.
+pub(crate) fn sqlite_files_in(code: &str) -> impl Iterator<Item = &str> {
+    let code = if code.to_ascii_lowercase().contains("sqlite") { code } else { "" };
     let lines = code.lines().filter(|line| !line.trim_start().starts_with(['#', '/', '*']));
     // Outside quotes, `self.db` is no file.
     let quoted = lines.flat_map(|line| line.split(['"', '\'']).skip(1).step_by(2));
     let words = quoted.flat_map(|text| text.trim_start_matches("sqlite:///").split([':', '=', '?', ' ', '}']));
     // Django names its driver like a file.
-    let mut files = words.filter(|word| !word.starts_with("django."));
-    files.find(|word| [".sqlite", ".sqlite3", ".db"].iter().any(|end| word.len() > end.len() && word.ends_with(end)))
+    let files = words.filter(|word| !word.starts_with("django."));
+    files.filter(|word| [".sqlite", ".sqlite3", ".db"].iter().any(|end| word.len() > end.len() && word.ends_with(end)))
 }
 
 #[cfg(test)]
@@ -165,7 +172,7 @@ mod tests {
             ("# 'NAME': 'db.sqlite3'", None),
             ("host = 'orders.db'", None),
         ] {
-            assert_eq!(sqlite_file_in(code), expected, "{code}");
+            assert_eq!(sqlite_files_in(code).next(), expected, "{code}");
         }
     }
 }

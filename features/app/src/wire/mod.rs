@@ -72,6 +72,9 @@ pub struct AppDetails {
     /// The names of its variables.
     #[serde(default)]
     pub variables: BTreeSet<String>,
+    /// The engines of its databases.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub engines: Vec<regrow_model::spec::Engine>,
     /// Its sizes and domains.
     pub settings: Settings,
     /// Its routes.

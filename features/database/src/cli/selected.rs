@@ -69,7 +69,9 @@ impl<'a> SelectedDatabase<'a> {
 
     /// Makes a release with a change of this database, and follows it.
     pub(super) async fn change(&self, change: DatabaseChange, json: bool) -> Result<(), Failure> {
-        release(self.client, self.app, &self.status.name, change, json).await
+        let change =
+            NewChange { change_databases: [(self.status.name.clone(), change)].into(), ..NewChange::default() };
+        change_settings(self.client, self.app, change, json).await
     }
 
     /// Returns the manager's exit code. It has printed the reason of a failure.
@@ -103,18 +105,6 @@ impl<'a> SelectedDatabase<'a> {
         }
         Err(Failure::new(Code::TimedOut, format!("{} does not serve yet: see `regrow status`", self.status.group)))
     }
-}
-
-/// Makes a release with a change of one database, and follows it.
-pub(super) async fn release(
-    client: &Client,
-    app: &DeployDetails,
-    name: &Name,
-    change: DatabaseChange,
-    json: bool,
-) -> Result<(), Failure> {
-    let change = NewChange { change_databases: [(name.clone(), change)].into(), ..NewChange::default() };
-    change_settings(client, app, change, json).await
 }
 
 fn find<'a>(app: &'a DeployDetails, name: Option<&Name>) -> Result<&'a DatabaseStatus, Failure> {

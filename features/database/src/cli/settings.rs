@@ -1,10 +1,12 @@
 //! The commands that change the list of databases in an app's settings. Each makes a release.
 
-use super::selected::{SelectedDatabase, release};
+use super::selected::SelectedDatabase;
 use super::{Consent, DatabaseChoice};
 use clap::Args;
+use regrow_app::cli::change_settings;
+use regrow_app::wire::{AppDetails, NewChange};
 use regrow_client::connection::Client;
-use regrow_client::exit::{Failure, say};
+use regrow_client::exit::{Code, Failure, say};
 use regrow_control::features::app::DeployDetails;
 use regrow_model::Name;
 use regrow_model::database::DatabaseChange;
@@ -39,6 +41,12 @@ pub(super) struct Add {
     /// Use only this node, or those with the tag KEY=VALUE; can be repeated
     #[arg(long, value_name = "NODE")]
     node: Vec<NodeSelector>,
+    /// If the app has its own DATABASE_URL or REDIS_URL: unset that, so that the app uses the new database
+    #[arg(long)]
+    replace_variable: bool,
+    /// Or leave the app on its old database for now, as before an import
+    #[arg(long, conflicts_with = "replace_variable")]
+    keep_variable: bool,
     /// Print JSON instead of text
     #[arg(long)]
     json: bool,
@@ -91,7 +99,27 @@ impl Add {
             return Err(Failure::usage(value));
         }
         let name = self.name.clone().unwrap_or_else(|| self.engine.default_name());
-        release(client, app, &name, DatabaseChange::Declare(declared), self.json).await
+        let mut change =
+            NewChange { change_databases: [(name, DatabaseChange::Declare(declared))].into(), ..NewChange::default() };
+        if !self.keep_variable && self.is_hidden_by_variable(client, app).await? {
+            let variable = self.engine.variable();
+            if !self.replace_variable {
+                let message = format!(
+                    "the app has its own {variable}, so it would not use the new database; nothing was changed\n  \
+                     add --replace-variable to switch now, or --keep-variable to import the data first"
+                );
+                return Err(Failure::new(Code::Refused, message));
+            }
+            change.variables.insert(variable.to_owned(), None);
+        }
+        change_settings(client, app, change, self.json).await
+    }
+
+    /// Only the first database of an engine gets the variable.
+    async fn is_hidden_by_variable(&self, client: &Client, app: &DeployDetails) -> Result<bool, Failure> {
+        let is_first = app.managed_databases.iter().all(|database| database.engine != self.engine);
+        let running: AppDetails = client.get(&format!("/api/apps/{}", app.status.name)).await?;
+        Ok(is_first && running.variables.contains(self.engine.variable()))
     }
 }
 

@@ -28,6 +28,9 @@ const MARK_DOWN: &str =
 /// A `POST` that met a closing connection could not be sent again. HAProxy 2.6 gives an added server no pool by default.
 const POOL: &str = "pool-max-conn -1 pool-purge-delay 50ms";
 
+/// The option of a server for the certificate authorities of the node.
+pub(crate) const TRUSTED_AUTHORITIES: &str = "ca-file @system-ca";
+
 /// In the name of a canary's server, before its version.
 pub(crate) const CANARY: &str = ":canary-";
 
@@ -49,6 +52,7 @@ pub(crate) struct Server {
 #[derive(Clone, Copy)]
 pub(crate) struct ServerOptions {
     protocol: RouteProtocol,
+    pub(crate) is_verified: bool,
     pub(crate) is_sticky: bool,
 }
 
@@ -81,10 +85,15 @@ enum State {
 }
 
 impl ServerOptions {
-    pub(crate) const PLAIN: ServerOptions = ServerOptions { protocol: RouteProtocol::Http, is_sticky: false };
+    pub(crate) const PLAIN: ServerOptions =
+        ServerOptions { protocol: RouteProtocol::Http, is_verified: false, is_sticky: false };
 
     pub(crate) fn of(route: &Route) -> ServerOptions {
-        ServerOptions { protocol: route.protocol, is_sticky: route.sticky == Some(true) }
+        ServerOptions {
+            protocol: route.protocol,
+            is_verified: route.verify == Some(true),
+            is_sticky: route.sticky == Some(true),
+        }
     }
 }
 
@@ -96,7 +105,7 @@ impl Server {
             return format!("{} weight {}", self.address.ip(), self.weight);
         }
         let id = if options.is_sticky { format!(" id {}", stable_id(name)) } else { String::new() };
-        let protocol = protocol_option(options.protocol);
+        let protocol = protocol_option(options);
         format!("{} weight {} {POOL} {MARK_DOWN}{protocol}{id}", self.address, self.weight)
     }
 }
@@ -320,10 +329,14 @@ fn stable_id(server: &str) -> u64 {
     IDS.start + Digest::of([server.as_bytes()]).number() % (IDS.end - IDS.start)
 }
 
-fn protocol_option(protocol: RouteProtocol) -> &'static str {
-    match protocol {
-        RouteProtocol::Http => "",
-        RouteProtocol::Https => " ssl verify none sni req.hdr(host),field(1,:)",
-        RouteProtocol::Http2 | RouteProtocol::Grpc => " proto h2",
+fn protocol_option(options: ServerOptions) -> String {
+    match options.protocol {
+        RouteProtocol::Http => String::new(),
+        RouteProtocol::Https => {
+            let verify =
+                if options.is_verified { format!("required {TRUSTED_AUTHORITIES}") } else { "none".to_owned() };
+            format!(" ssl verify {verify} sni req.hdr(host),field(1,:)")
+        }
+        RouteProtocol::Http2 | RouteProtocol::Grpc => " proto h2".to_owned(),
     }
 }

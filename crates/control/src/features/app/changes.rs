@@ -82,6 +82,7 @@ impl Deploy<'_> {
         self.check_sharing(release)?;
         self.check_variables(release)?;
         self.check_volumes(release)?;
+        self.check_splits(release)?;
         self.check_user_ids(release)?;
         self.check_secrets_of_copy(release)?;
         release.all().try_for_each(|(object, _)| self.check_name_is_free(object))

@@ -133,6 +133,8 @@ pub enum ReleaseError {
     TooLarge(usize),
     #[error("{0}; to allow that to all branches, add `allow: [{names}]` to the deploy's `previews`", names = .0.names())]
     PrivilegedPreview(super::MissingPrivileges),
+    #[error(transparent)]
+    Split(#[from] super::SplitData),
     #[error("its release is not in the store")]
     Gone,
     #[error(transparent)]

@@ -55,6 +55,7 @@ pub(crate) fn scale_group(
     let recorded = apply::scale(view, group, size, cause)?;
     let app = App::owning(view, &Ref::new(Kind::Group, group));
     let Some(app) = app else { return Ok(recorded) };
+    Deploy(app).check_size_splits_nothing(group, size)?;
     let mut edit = Edit::new(Deploy(app), cause.clone(), now);
     edit.add(recorded);
     edit.state.sizes.insert(group.clone(), size);

@@ -10,6 +10,7 @@ use crate::features::database;
 use regrow_model::app::{
     App, Checkout, CommitId, Current, Phase, Release, ReleaseObject, Rollout, SiteRequest, Source, Verdict,
 };
+use regrow_model::database::DatabaseOrigin;
 use regrow_model::duration::Span;
 use regrow_model::event::EventKind;
 use regrow_model::key::{Change, Record};
@@ -59,6 +60,13 @@ pub(super) fn built(edit: &mut Edit<'_>, commit: &CommitId, release: &Release, r
         let reason = format!("it would orphan data; if that is intended, run `regrow deploy retry {name}`{risks}");
         return edit.set_verdict(commit, Verdict::Refused, &reason);
     }
+    if !is_confirmed && let Some(database) = dropped_database(deploy, release) {
+        edit.state.unconfirmed = Some(commit.clone());
+        let name = deploy.name;
+        let reason =
+            format!("it would stop the database {database}; if that is intended, run `regrow deploy retry {name}`");
+        return edit.set_verdict(commit, Verdict::Refused, &reason);
+    }
     // More often a file in the wrong folder than the end of an app.
     let has_groups = |release: &Release| own_groups(release).next().is_some();
     let goes_on = match deploy.wanted.source {
@@ -75,6 +83,13 @@ pub(super) fn built(edit: &mut Edit<'_>, commit: &CommitId, release: &Release, r
     let id = edit.store(release);
     start(edit, commit, id, requests.clone());
     reset_checkouts(edit, Some(release));
+}
+
+/// One that the spec no longer has. `regrow db rm` has asked already, and the data of a preview is not kept.
+fn dropped_database<'a>(deploy: Deploy<'a>, release: &Release) -> Option<&'a Name> {
+    let of_spec = deploy.current().settings.databases.iter().filter(|(_, known)| known.origin == DatabaseOrigin::Spec);
+    let dropped = of_spec.map(|(name, _)| name).find(|name| !release.settings.databases.contains_key(*name));
+    dropped.filter(|_| deploy.wanted.preview_of.is_none())
 }
 
 /// The groups of a release's spec, also those of machines.

@@ -36,7 +36,8 @@ pub(super) fn request(world: &mut World, request: Request) -> Result<(), OrderEr
 pub(super) fn apply(world: &mut World, sections: &str, groups: &str) {
     let files = [("regrow.yaml".to_owned(), format!("cluster: shop\n{sections}\ngroups: {{{groups}}}"))];
     let resolved = apply::resolve("/srv", &files, &Default::default()).expect("a valid spec");
-    command(world, Command::Apply(Box::new(resolved))).expect("it is applied");
+    let confirmed = apply::Resolved { drop_protection: true, ..resolved };
+    command(world, Command::Apply(Box::new(confirmed))).expect("it is applied");
     world.pass(MINUTE);
 }
 

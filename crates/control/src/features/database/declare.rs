@@ -59,9 +59,13 @@ pub(crate) fn change(
             return Err(DatabaseError::InSpec(name.clone()));
         }
         DatabaseChange::Declare(declared) => declare(app, databases, name, declared, DatabaseOrigin::Command)?,
-        DatabaseChange::Require(engine) if databases.values().any(|known| known.engine() == *engine) => {}
         DatabaseChange::Require(engine) => {
-            declare(app, databases, name, &Database::of(*engine), DatabaseOrigin::Command)?;
+            let of_engine = databases.values_mut().filter(|known| known.engine() == *engine);
+            match of_engine.max_by_key(|known| known.variable.is_some()) {
+                // It must stay even if this release takes it out of the spec.
+                Some(known) => known.origin = DatabaseOrigin::Command,
+                None => declare(app, databases, name, &Database::of(*engine), DatabaseOrigin::Command)?,
+            }
         }
         DatabaseChange::Remove => _ = databases.remove(name).ok_or_else(not_found)?,
         DatabaseChange::Rotate => {

@@ -38,6 +38,9 @@ pub(crate) struct Up {
     /// Confirm a change that leaves data behind, so that an instance can start empty
     #[arg(long)]
     orphan_data: bool,
+    /// Confirm a spec that ends the off-site backups, all notifications, a way to log in or the shipping of logs
+    #[arg(long)]
+    drop_protection: bool,
     #[command(flatten)]
     flags: Flags,
     #[command(flatten)]
@@ -69,6 +72,7 @@ impl Up {
             given => given,
         };
         bundle.orphan_data = self.orphan_data;
+        bundle.drop_protection = self.drop_protection;
         let mut resolved = bundle.resolve().map_err(|errors| Failure::usage(errors.render(&bundle.files, false)))?;
         resolved.shows_no_plan = true;
         let answer = agent.command(Command::Apply(Box::new(resolved))).await.map_err(|error| match error {

@@ -159,7 +159,8 @@ impl<'a> AppFolder<'a> {
             AppFile::Dockerfile(name) => {
                 let source = image_of(name);
                 let image = &slug.images[&source.key()];
-                let text = default.of_dockerfile(&image.exposed, image.start_period, image.has_own_init);
+                let text =
+                    default.of_dockerfile(&image.exposed, &image.volumes, image.start_period, image.has_own_init);
                 let build = source
                     .build
                     .dockerfile
@@ -230,16 +231,18 @@ impl<'a> AppFolder<'a> {
         processes: &[Process],
     ) -> Result<String, Failure> {
         let current = default.current;
-        let has_one_service = processes.iter().filter(|process| process.is_service()).count() == 1;
-        let data =
-            if self.place == BuildPlace::Server && has_one_service && !current.is_released && !current.has_database_url
-            {
-                let files = slug.source_files()?;
-                detection::warn_of_missing_migration(&files, processes);
-                kept_files::find(&files, self.member())
-            } else {
-                current.data.clone()
-            };
+        let mut data = current.data.clone();
+        let mut processes = processes.to_vec();
+        if self.place == BuildPlace::Server {
+            let files = slug.source_files()?;
+            if !current.is_released {
+                data = kept_files::find(&files, self.member(), &slug.local.variables, current.has_database_url);
+            }
+            if !current.is_released && !current.has_database_url {
+                detection::warn_of_missing_migration(&files, &processes);
+            }
+            processes.extend(kept_files::migration_of_build(&files, &data, &processes));
+        }
         let lines = Vec::from_iter(processes.iter().map(|process| (process.name.clone(), process.shell_line())));
         default.of_procfile(&lines, &data).map_err(Failure::usage)
     }

@@ -16,7 +16,7 @@ use regrow_model::spec::{BuildPlace, ImageSource};
 use regrow_model::{Digest, Name};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 
 /// The builds of one deploy.
@@ -25,6 +25,8 @@ pub(super) struct Builds<'a> {
     pub(super) app: &'a Name,
     pub(super) hashes: KnownHashes,
     pub(super) refresh: Refresh,
+    /// The names of the app's variables; none if only its spec is printed.
+    pub(super) variables: BTreeSet<String>,
     /// Where images are built. `None`: nowhere, in a dry run.
     pub(super) image_place: Option<BuildPlace>,
     pub(super) timeout: Span,
@@ -54,9 +56,11 @@ impl Builds<'_> {
         source: ImageSource,
         variables: &BTreeMap<String, String>,
     ) -> Result<(), Failure> {
+        slug.check_image_variables(&source, &self.variables)?;
         let of_shell = source.build.secrets.values().filter_map(|name| Some((name.clone(), std::env::var(name).ok()?)));
         let Refresh { pull, no_cache } = self.refresh;
-        let mut options = ImageOptions { variables: of_shell.chain(variables.clone()).collect(), pull, no_cache };
+        let variables = of_shell.chain(variables.clone()).collect();
+        let mut options = ImageOptions { variables, pull, no_cache };
         match self.image_place {
             None => {
                 say(format!("{} is not built in a dry run.", plain_lines(&source.dockerfile().unwrap_or_default())));

@@ -11,7 +11,7 @@ use crate::cli::{follow, git};
 use crate::decide::default_spec::DATABASE_URL;
 use crate::decide::manifest::Manifest;
 use crate::decide::project::{Domains, Mismatch};
-use crate::decide::state_warnings::SpecSource;
+use crate::decide::state_warnings::{SpecSource, sqlite_file_of_url};
 use crate::wire::builds::Refresh;
 use crate::wire::{AppDetails, Diff, NewRelease, Queued};
 use clap::Args;
@@ -24,7 +24,7 @@ use regrow_control::features::app::UploadSettings;
 use regrow_model::app::{Project, SandboxChoice, Tree};
 use regrow_model::spec::{BuildPlace, Engine, Spec};
 use regrow_model::{Kind, Name, format};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 #[derive(Args, Default, PartialEq)]
@@ -95,19 +95,24 @@ impl Folder {
         } else {
             (env_file::checked_sources(&folder, &slug, env_file, &running.settings)?, variables?)
         };
-        running.settings.has_database_url |= variables.as_ref().is_some_and(|file| file.contains_key(DATABASE_URL));
+        let variables = variables.unwrap_or_default();
+        self.check_databases_are_used(&running, &variables)?;
+        if let Some(url) = variables.get(DATABASE_URL) {
+            running.settings.has_database_url = sqlite_file_of_url(url).is_none();
+        }
         running.settings.has_database_url |= self.db.contains(&Engine::Postgres);
         let app = &folder.deploy;
         let current = &running.settings;
-        let variables = variables.unwrap_or_default();
         let reuses_dependencies = !self.refresh.no_cache;
         slug.local = LocalOptions { variables: variables.clone(), compiles_byte_code: true, reuses_dependencies };
         let mut release = NewRelease { sandbox, variables, ..self.new_release(&folder) };
+        let variable_names = running.variables.iter().chain(release.variables.keys()).cloned().collect();
         let builds = Builds {
             client,
             app,
             hashes: KnownHashes::of_folder(&folder.top, scratch.cache()),
             refresh: self.refresh,
+            variables: if self.print { BTreeSet::new() } else { variable_names },
             image_place: self.image_place(client, &folder, &running).await?,
             timeout: folder.written_spec().map(|spec| spec.builder.clone()).unwrap_or_default().timeout,
             release: release.clone(),
@@ -177,6 +182,27 @@ impl Folder {
             folder.use_id(id.clone())?;
         }
         Ok(running)
+    }
+
+    /// A variable of the app would override the URL of a new database.
+    fn check_databases_are_used(
+        &self,
+        running: &AppDetails,
+        of_file: &BTreeMap<String, String>,
+    ) -> Result<(), Failure> {
+        for engine in self.db.iter().filter(|engine| !running.engines.contains(engine)) {
+            let variable = engine.variable();
+            let remedy = if of_file.contains_key(variable) {
+                "remove it from the file of --env-file".to_owned()
+            } else if running.variables.contains(variable) {
+                format!("run `regrow db add {engine} --replace-variable`")
+            } else {
+                continue;
+            };
+            let message = format!("the app has its own {variable}, so it would not use the new database\n  {remedy}");
+            return Err(Failure::new(Code::Refused, message));
+        }
+        Ok(())
     }
 
     /// `None` also for a Compose file, which reads it itself.

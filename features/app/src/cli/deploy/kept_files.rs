@@ -1,19 +1,30 @@
-//! An app with SQLite and without a spec gets one instance, which keeps its database and its uploads.
+//! An app without a spec keeps its SQLite files and its uploads, on one node.
 
 use super::local_state;
-use crate::decide::state_warnings::LocalState;
-use regrow_build::app::{Slug, SlugFile, SourceFiles};
+use crate::decide::state_warnings::{LocalState, sqlite_file_of_url};
+use regrow_build::app::{Process, Slug, SlugFile, SourceFiles};
 use regrow_client::exit::{Failure, plain, say};
 use regrow_detect::SEED_FOLDER;
 use regrow_model::app::join;
+use regrow_model::data::names_file;
 use regrow_model::spec::Spec;
-use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 
-/// The `data` of a new app; empty if it has no database.
-pub(super) fn find(files: &SourceFiles<'_>, member: &str) -> Vec<String> {
-    let mut databases = Vec::new();
-    let mut uploads = BTreeSet::from_iter(files.detect(member, regrow_detect::sqlite::upload_folder));
+/// The `data` of a new app. One with a database server has no use for the SQLite files that its code names.
+pub(super) fn find(
+    files: &SourceFiles<'_>,
+    member: &str,
+    variables: &BTreeMap<String, String>,
+    has_database_url: bool,
+) -> Vec<String> {
+    // A database among the files of a static site is a download.
+    if files.detect(member, regrow_detect::is_static_site) {
+        return Vec::new();
+    }
+    let of_urls = variables.values().filter_map(|url| sqlite_file_of_url(url));
+    let mut databases = Vec::from_iter(of_urls.filter_map(|path| join(member, path)));
+    let mut uploads = files.detect(member, regrow_detect::uploads::folders);
     for state in local_state::find(&files.folder.join(member)) {
         match state {
             LocalState::Sqlite(path) => databases.extend(join(member, &path)),
@@ -21,11 +32,12 @@ pub(super) fn find(files: &SourceFiles<'_>, member: &str) -> Vec<String> {
             LocalState::SqliteUrl(_) => {}
         }
     }
-    let found =
-        Vec::from_iter(databases.iter().map(String::as_str).filter(|path| regrow_model::data::names_file(path)));
-    let mut kept = files.detect(member, |source| regrow_detect::sqlite::kept_paths(source, &found));
-    if kept.is_empty() {
-        return kept;
+    let mut kept = Vec::new();
+    if !has_database_url {
+        let found = Vec::from_iter(databases.iter().map(String::as_str).filter(|path| names_file(path)));
+        for path in files.detect(member, |source| regrow_detect::sqlite::kept_paths(source, &found)) {
+            keep(&mut kept, path);
+        }
     }
     for folder in uploads {
         let prefix = format!("{folder}/");
@@ -33,15 +45,39 @@ pub(super) fn find(files: &SourceFiles<'_>, member: &str) -> Vec<String> {
             say(format!(
                 "warning: {folder} has shipped files, so the next release loses what the app writes there\n  to keep that, name {folder} in .regrowignore, and in `data`"
             ));
-        } else if !kept.iter().any(|path| path.starts_with(&prefix)) {
-            kept.push(folder);
+        } else {
+            keep(&mut kept, folder);
         }
     }
-    say(format!(
-        "The app uses SQLite, so it gets one instance, which keeps {}. It is down for a moment at each release.",
-        plain(&kept.join(", "))
-    ));
+    if !kept.is_empty() {
+        say(format!(
+            "The app writes files, so it gets one instance, which keeps {}. It is down for a moment at each release.",
+            plain(&kept.join(", "))
+        ));
+    }
     kept
+}
+
+/// A folder stands for all paths in it.
+fn keep(kept: &mut Vec<String>, path: String) {
+    if !kept.iter().any(|other| Path::new(&path).starts_with(other)) {
+        kept.retain(|other| !Path::new(other).starts_with(&path));
+        kept.push(path);
+    }
+}
+
+/// The build does not see the kept database, so its migration must run again with the release.
+pub(super) fn migration_of_build(files: &SourceFiles<'_>, data: &[String], processes: &[Process]) -> Option<Process> {
+    let has_database = data.iter().any(|path| names_file(path));
+    if !has_database || processes.iter().any(|process| process.name == "release") {
+        return None;
+    }
+    let command = files.detect("", regrow_detect::sqlite::migration_in_build)?;
+    say(format!(
+        "The build cannot reach the app's database, so `{}` runs again before the app starts.",
+        plain(&command)
+    ));
+    Some(Process { name: "release".to_owned(), command })
 }
 
 /// Moves each shipped database that is also `data` out of the way, and returns their paths.

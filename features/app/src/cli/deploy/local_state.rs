@@ -1,6 +1,6 @@
 //! Looks in an app's folder for signs that it keeps state in files: an SQLite database, or uploads.
 
-use crate::decide::state_warnings::{LocalState, sqlite_file_in};
+use crate::decide::state_warnings::{LocalState, sqlite_files_in};
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::Read;
@@ -23,12 +23,14 @@ const CODE_BYTES_MAX: u64 = 64 << 10;
 pub(super) fn find(folder: &Path) -> BTreeSet<LocalState> {
     let files = files(folder);
     let databases = files.iter().filter(|path| is_database(path)).filter_map(|path| path.strip_prefix(folder).ok());
-    let mut found: BTreeSet<_> = databases.map(|path| LocalState::Sqlite(path.display().to_string())).collect();
-    if found.is_empty() {
-        found.extend(files.iter().filter(|path| is_code(path)).find_map(|path| {
-            let code = read_start(path, CODE_BYTES_MAX)?;
-            Some(LocalState::Sqlite(sqlite_file_in(&String::from_utf8_lossy(&code))?.to_owned()))
-        }));
+    let existing = Vec::from_iter(databases);
+    let mut found = BTreeSet::from_iter(existing.iter().map(|path| LocalState::Sqlite(path.display().to_string())));
+    // A shipped file, such as an index, need not be the database that the settings name.
+    for code in files.iter().filter(|path| is_code(path)).filter_map(|path| read_start(path, CODE_BYTES_MAX)) {
+        let code = String::from_utf8_lossy(&code);
+        let is_known = |name: &str| existing.iter().any(|path| path.ends_with(name.trim_start_matches("./")));
+        let further = sqlite_files_in(&code).filter(|name| !is_known(name));
+        found.extend(further.map(|name| LocalState::Sqlite(name.to_owned())));
     }
     let has_code = |uploads: &Path| files.iter().any(|path| path.starts_with(uploads) && is_code(path));
     let uploads = UPLOAD_FOLDERS.into_iter().filter(|name| folder.join(name).is_dir() && !has_code(&folder.join(name)));
@@ -40,7 +42,8 @@ pub(super) fn find(folder: &Path) -> BTreeSet<LocalState> {
 pub(super) fn fallback_database(folder: &Path) -> Option<String> {
     files(folder).iter().filter(|path| is_code(path)).find_map(|path| {
         let code = String::from_utf8_lossy(&read_start(path, CODE_BYTES_MAX)?).into_owned();
-        sqlite_file_in(&code).filter(|_| code.contains("DATABASE_URL")).map(str::to_owned)
+        let first = sqlite_files_in(&code).next().map(str::to_owned);
+        first.filter(|_| code.contains("DATABASE_URL"))
     })
 }
 

@@ -20,6 +20,9 @@ use std::time::{Duration, Instant};
 
 /// How long a new domain may take to get its certificate.
 const CERTIFICATE_WAIT_MAX: Duration = Duration::from_secs(60);
+
+const BAD_REQUEST_ADVICE: &str = "if it is a Django app, add the domain to ALLOWED_HOSTS, and check that DEBUG is off. \
+    If that response is intended, give the group a `check`";
 /// How long a site may respond that its app is not there yet, as a front server in a container does.
 const GATEWAY_WAIT_MAX: Duration = Duration::from_secs(30);
 
@@ -306,17 +309,17 @@ impl Follower<'_> {
                 continue;
             };
             self.warnings.extend(error.map(|why| format!("cannot request {url}: {why}")));
-            if status == Some(400) {
-                let advice = "if it is a Django app, add the domain to ALLOWED_HOSTS, and check that DEBUG is off";
-                self.warnings.push(format!("{url} responds with status 400; {advice}"));
+            let Some(status) = status else { continue };
+            let advice = match status {
+                400 => BAD_REQUEST_ADVICE.to_owned(),
+                _ if SiteRequest::is_error(status) => format!("see `regrow logs --app {}`", self.app),
+                _ => continue,
+            };
+            let finding = format!("{url} responds with status {status}; {advice}");
+            if is_only_evidence {
+                return Some(finding);
             }
-            if let Some(status) = status.filter(|status| SiteRequest::is_error(*status)) {
-                let finding = format!("{url} responds with status {status}; see `regrow logs --app {}`", self.app);
-                if is_only_evidence {
-                    return Some(finding);
-                }
-                self.warnings.push(finding);
-            }
+            self.warnings.push(finding);
         }
         None
     }

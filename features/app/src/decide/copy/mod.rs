@@ -4,6 +4,7 @@
 //! Relative data is separate already, because each deploy has its own folder. What cannot be separated is refused.
 
 mod domains;
+mod outside;
 mod overlap;
 #[cfg(test)]
 mod tests;
@@ -11,17 +12,22 @@ mod tests;
 use crate::decide::error::SourceError;
 use regrow_model::spec::{EnvironmentValue, Spec};
 use regrow_model::{Domain, desired};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-/// `original`: the spec without the keys of `copies`; `spec`: with them. `default`: the copy's name below `apps_domain`.
+/// `original`: the spec without the keys of `copies`; `spec`: with them; `named`: their paths.
+/// `default`: the copy's name below `apps_domain`.
 pub(super) fn make(
     wanted: &desired::Deploy,
     default: Option<&Domain>,
     original: &Spec,
+    named: &BTreeSet<String>,
     spec: &mut Spec,
 ) -> Result<(), SourceError> {
     let Some((name, stage)) = wanted.spec.copy.as_ref().zip(wanted.stage()) else { return Ok(()) };
-    overlap::check(original, spec).map_err(|why| SourceError::Overlap { overlap: why, stage: stage.to_owned() })?;
+    let refuse = |overlap| SourceError::Overlap { overlap, stage: stage.to_owned() };
+    overlap::check(original, spec).map_err(refuse)?;
+    outside::check(original, spec, named).map_err(refuse)?;
+    spec.schedules.retain(|name, _| named.contains(&format!("schedules.{name}")));
     let given = match default {
         Some(default) if wanted.spec.domain.is_empty() && domains::may_take(original, spec, default) => {
             std::slice::from_ref(default)

@@ -12,7 +12,7 @@ fn copy(settings: &str, spec: &str) -> Result<Spec, SourceError> {
 #[test]
 fn no_name_of_the_app_remains() {
     let spec = "app: shop, sandbox: false, external: [registered], release: {in: own-web, command: [migrate]},
-        environment: {URL: 'pg://a:${secret.own-db}@db', KEY: {secret: own-key}},
+        environment: {URL: 'pg://a:${secret.own-db}@${service.registered}', KEY: {secret: own-key}},
         groups: {
             own-web: {command: [serve], domain: a.test, after: [group/own-db], hooks: {on_boot: {job: own-job}}},
             own-db: {provider: docker, image: db, volumes: ['own-data:/data'], networks: [own-net],
@@ -23,7 +23,8 @@ fn no_name_of_the_app_remains() {
                                reload: {group: own-web}, guard: {min: {own-web: 1}}}},
         jobs: {own-job: {exec: {command: [a]}, secrets: {a: {secret: own-key}}, webhook: {secret: own-hook}},
                own-inside: {in: own-web, exec: {command: [a]}}},
-        schedules: {own-nightly: {job: own-job, every: 1h}}";
+        schedules: {own-nightly: {job: own-job, every: 1h}},
+        copies: {test: {external: [registered], schedules: {own-nightly: {}}}}";
     let mut spec = json!(copy("domain: b.test", spec).expect("a copy"));
     assert_eq!(
         [spec["app"].take(), spec["groups"]["test-shop-own-db"]["aliases"].take()],
@@ -69,4 +70,34 @@ fn nothing_is_shared_with_the_app() {
     }
     copy("", &group("data: ['/var/${GROUP}', db]")).expect("its own data");
     copy("", &group(&moved.replace("5433", "5433, environment: {URL: other}"))).expect("its own port");
+}
+
+#[test]
+fn a_server_outside_the_app_must_be_named_for_the_copy() {
+    let spec = |value: &str, entry: &str| {
+        let groups = "web: {command: [a]}, db: {command: [b], check: {tcp: true}}";
+        format!(
+            "app: shop, external: [blog], environment: {{{value}}}, groups: {{{groups}}}, copies: {{test: {{{entry}}}}}"
+        )
+    };
+    for value in ["A: 'pg://a:b@10.0.0.9:5432/c'", "A: 'https://api.test'", "A: 'redis://localhost'", "A_HOST: mail"] {
+        let why = copy("", &spec(value, "")).expect_err(value).to_string();
+        assert!(why.contains("the same server") && why.contains("copies.test"), "{why}");
+        copy("", &spec(value, &format!("groups: {{web: {{environment: {{{value}}}}}}}"))).expect_err("`db` has it too");
+        copy("", &spec(value, &format!("environment: {{{value}}}"))).expect(value);
+    }
+    for value in ["A: 'pg://a@${service.db}/c'", "A: 'sqlite:///a.db'", "A: 'http://localhost:${PORT}'", "A_HOST: db"] {
+        copy("", &spec(value, "")).expect(value);
+    }
+    let why = copy("", &spec("A: '${service.blog}'", "")).expect_err("refused").to_string();
+    assert!(why.contains("would call `blog`"), "{why}");
+    copy("", &spec("A: '${service.blog}'", "external: [blog]")).expect("named");
+}
+
+#[test]
+fn a_copy_has_only_the_schedules_that_are_named_for_it() {
+    let spec = "jobs: {a: {exec: {command: [a]}}}, schedules: {mail: {job: a, every: 1h}, tidy: {job: a, every: 1h}},
+        copies: {test: {schedules: {tidy: {}}}}";
+    let schedules = copy("", spec).expect("a copy").schedules;
+    assert_eq!(Vec::from_iter(schedules.keys().map(|name| name.as_str())), ["test-shop-tidy"]);
 }

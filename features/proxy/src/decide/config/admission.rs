@@ -5,6 +5,7 @@ use super::responses::Page;
 use super::{BackendId, Config, Files, PEERS, ServedRoute, frontend, milliseconds};
 use regrow_model::Name;
 use regrow_model::spec::{ForwardAuth, Https, RateLimit, Route};
+use std::net::SocketAddr;
 
 pub(super) fn render(out: &mut Files, config: &Config, name: &Name, route: &ServedRoute) {
     let spec = &route.spec;
@@ -44,11 +45,20 @@ pub(super) fn moment(route: &Route) -> Moment {
 }
 
 fn require_https(out: &mut Files, config: &Config, moment: Moment) {
-    let port = config.https.first().map(|address| address.port()).filter(|port| *port != 443);
-    let port = port.map(|port| format!(":{port}")).unwrap_or_default();
     let is_plain = frontend::came_by(config, "http");
-    Refusal::redirect(out, "plain", &format!("https://%[var(txn.host)]{port}"), &is_plain)
-        .render(out, &is_plain, moment);
+    let port_of = |addresses: &[SocketAddr]| addresses.first().map(SocketAddr::port);
+    let url = match (port_of(&config.http), port_of(&config.https)) {
+        (_, None | Some(443)) => "https://%[var(txn.host)]".to_owned(),
+        (Some(80), Some(port)) => format!("https://%[var(txn.host)]:{port}"),
+        // A client that names no port has come through a load balancer, which has the usual ones.
+        (_, Some(port)) => {
+            let has_port = "{ req.hdr(host) -m reg ':[0-9]+$' }";
+            put!(out, "  http-request set-var(txn.origin) var(txn.host) if {is_plain}");
+            put!(out, "  http-request set-var(txn.origin) var(txn.host),concat(:{port}) if {is_plain} {has_port}");
+            "https://%[var(txn.origin)]".to_owned()
+        }
+    };
+    Refusal::redirect(out, "plain", &url, &is_plain).render(out, &is_plain, moment);
 }
 
 fn forward_auth(out: &mut Files, ForwardAuth { route, path, copy_headers }: &ForwardAuth) {

@@ -6,7 +6,7 @@ use super::{
     BackendId, Config, Files, ServedRoute, admission, buffering, delivery, frontend, milliseconds, page, responses,
     sticky, wait_ms,
 };
-use crate::decide::rotation::{ServerOptions, Servers};
+use crate::decide::rotation::{ServerOptions, Servers, TRUSTED_AUTHORITIES};
 use regrow_model::Name;
 use regrow_model::spec::{ForwardedHeaders, Route};
 
@@ -38,6 +38,10 @@ pub(super) fn of_route(out: &mut Files, config: &Config, name: &Name, route: &Se
         for Detour { server, condition } in detours {
             put!(out, "  use-server {server} if {condition}");
         }
+    }
+    if options.is_verified {
+        // A server that is added later can use only the files that the configuration has loaded.
+        put!(out, "  default-server {TRUSTED_AUTHORITIES}");
     }
     servers.iter().for_each(|(name, server)| put!(out, "  server {name} {}", server.settings(name, options)));
     put!(out, "");

@@ -193,6 +193,13 @@ impl CheckedNetwork<'_> {
         }
         let (between_nodes, for_visitors) =
             tokio::join!(self.closed_between_nodes(stage), self.problems_for_visitors(stage));
+        if stage == Stage::AfterOpening && !for_visitors.is_empty() {
+            let problems = String::from_iter(for_visitors.iter().map(|problem| format!("\n  {problem}")));
+            let hint = "a rule that denies the port may come first. If visitors take another way, add --no-port-check";
+            let message =
+                format!("visitors would not reach the nodes; only the firewalls were changed{problems}\n  {hint}");
+            return Err(Failure::new(Code::Refused, message));
+        }
         for problem in for_visitors {
             say(format!("Warning: {problem}"));
         }

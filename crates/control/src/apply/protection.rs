@@ -1,0 +1,90 @@
+//! A spec replaces all settings of the cluster. One that leaves out a protection is more often a second file than a decision.
+
+use regrow_model::desired::Cluster;
+use regrow_model::spec::Spec;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+/// A setting of the cluster whose end nobody would notice until it is needed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Protection {
+    /// `backups.to`.
+    OffSiteBackups,
+    /// All targets of `notify`.
+    Notifications,
+    /// `access.ldap`.
+    LdapLogins,
+    /// `access.oidc`.
+    OidcLogins,
+    /// All targets of `logs`.
+    LogShipping,
+}
+
+/// The protections that a spec would end.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub struct DroppedProtections(pub Vec<Protection>);
+
+/// Those that a cluster has, and a spec for it lacks.
+pub(super) fn dropped(cluster: &Cluster, spec: &Spec) -> Vec<Protection> {
+    let had_target = cluster.backups.as_ref().is_some_and(|backups| backups.to.is_some());
+    let has_target = spec.backups.as_ref().is_some_and(|backups| backups.to.is_some());
+    let all = [
+        (Protection::OffSiteBackups, had_target, has_target),
+        (Protection::Notifications, !cluster.notify.is_empty(), !spec.notify.is_empty()),
+        (Protection::LdapLogins, cluster.access.ldap.is_some(), spec.access.ldap.is_some()),
+        (Protection::OidcLogins, cluster.access.oidc.is_some(), spec.access.oidc.is_some()),
+        (Protection::LogShipping, !cluster.logs.is_empty(), !spec.logs.is_empty()),
+    ];
+    all.into_iter().filter(|(_, had, has)| *had && !*has).map(|(protection, ..)| protection).collect()
+}
+
+impl fmt::Display for Protection {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Protection::OffSiteBackups => "the off-site backups (`backups.to`)",
+            Protection::Notifications => "all notifications (`notify`)",
+            Protection::LdapLogins => "the logins by LDAP (`access.ldap`)",
+            Protection::OidcLogins => "the logins by OpenID Connect (`access.oidc`)",
+            Protection::LogShipping => "the shipping of logs (`logs`)",
+        })
+    }
+}
+
+impl fmt::Display for DroppedProtections {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let names = Vec::from_iter(self.0.iter().map(Protection::to_string)).join(", ");
+        write!(
+            f,
+            "the spec would end {names}; nothing was changed\n  \
+             a spec replaces all of the cluster's settings: add these to it, or confirm with --drop-protection"
+        )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::apply::tests::resolved;
+    use crate::apply::{OrderError, Resolved};
+    use crate::reconcile::Command;
+    use crate::world::World;
+
+    #[test]
+    fn a_protection_ends_only_with_a_confirmation() {
+        let webhook = "{slack_webhook: {url: {file: /url}}}";
+        let mut world = World::new();
+        let mut apply = |keys: &str, drop_protection| {
+            let spec = Resolved { drop_protection, ..resolved(&format!("{{cluster: shop, {keys}}}")) };
+            let cause = world.cause();
+            let (_, recorded) = Command::Apply(Box::new(spec)).work_out(&world.view, &cause, world.now)?;
+            world.commit(recorded);
+            Ok::<(), OrderError>(())
+        };
+        apply(&format!("backups: {{to: /mnt/a}}, notify: {{ops: {webhook}}}"), false).expect("applied");
+        let why = apply("", false).expect_err("refused").to_string();
+        assert!(why.contains("(`backups.to`), all notifications"), "{why}");
+        apply(&format!("backups: {{to: /mnt/b}}, notify: {{alerts: {webhook}}}"), false).expect("other targets");
+        apply("", true).expect("confirmed");
+    }
+}

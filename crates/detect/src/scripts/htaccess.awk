@@ -1,0 +1,89 @@
+#!/usr/bin/awk -f
+# Written by Regrow. Usage: regrow-htaccess ./FOLDER/.htaccess…. Prints nginx's rules for the files that these deny.
+# A folder must come before those in it. The rules set $by_folder and $by_name, which `regrow-nginx` judges.
+# A login or an address cannot be checked here, so it denies too. Source: Apache's mod_authz_core, mod_rewrite and mod_alias.
+
+function quoted(text) { gsub(/[\\"]/, "\\\\&", text); return "\"" text "\"" }
+function literal(text) { gsub(/[][\\.^$*+?(){}|]/, "\\\\&", text); return text }
+function unquoted(text) { gsub(/^["']|["']$/, "", text); return text }
+function rule(subject, operator, pattern, variable, value) {
+    return "if (" subject " " operator " " quoted(pattern) ") { set " variable " " quoted(value) "; }\n"
+}
+
+function of_glob(glob) {
+    gsub(/[\\.^$+(){}|]/, "\\\\&", glob)
+    gsub(/\*/, ".*", glob)
+    gsub(/\?/, ".", glob)
+    return "^" glob "$"
+}
+
+function decide(verdict) {
+    if (conditions > 0) return
+    if (files != "") by_name = by_name rule("$name", "~", files, "$verdict", verdict)
+    else if (by_folder != "deny") by_folder = verdict
+}
+
+# nginx cannot nest conditions, so a verdict is taken back for a path outside the folder.
+function print_rules(rules, inside, effect) {
+    if (rules != "") printf "set $verdict \"\";\n%s%s%s\n", rules, rule("$uri", "!~", inside, "$verdict", ""), effect
+}
+
+function end_file(    inside) {
+    if (folder == "/" && by_folder == "deny" && by_name !~ /"grant"/) {
+        print ".htaccess closes the whole site, and nginx cannot check its conditions: remove it, and use the route's `password` or `allow`" >"/dev/stderr"
+        has_failed = 1
+    }
+    inside = "(?s)^" literal(folder)
+    if (by_folder != "") printf "%s", rule("$uri", "~", inside, "$by_folder", by_folder)
+    print_rules(by_name, inside, "if ($verdict) { set $by_name $verdict; }")
+    if (by_rewrite != "") by_rewrite = "set $relative \"\";\nif ($uri ~ " quoted(inside "(?<relative>.*)") ") { }\n" by_rewrite
+    print_rules(by_rewrite by_redirect, inside, "if ($verdict = deny) { return 404; }")
+}
+
+FNR == 1 {
+    end_file()
+    folder = substr(FILENAME, 2, length(FILENAME) - length("..htaccess"))
+    conditions = has_rewrite_condition = 0
+    files = by_folder = by_name = by_rewrite = by_redirect = ""
+    sub(/^\357\273\277/, "")
+}
+{
+    gsub(/^[ \t]+|[ \t\r]+$/, "")
+    line = tolower($0)
+}
+
+line ~ /^<(limit|limitexcept|if|elseif|else)[ \t>]/ { conditions++ }
+line ~ /^<\/(limit|limitexcept|if|elseif|else)>/ { conditions-- }
+line ~ /^<\/files/ { files = "" }
+line ~ /^<files(match)?[ \t]/ {
+    files = $0
+    gsub(/^[^ \t]+[ \t]+(~[ \t]*)?|[ \t]*>$/, "", files)
+    files = line ~ /^<files(match|[ \t]+~)/ ? unquoted(files) : of_glob(unquoted(files))
+}
+
+line ~ /^(deny[ \t]+from[ \t]+all|require[ \t]+(all[ \t]+denied|valid-user|user|group|local|ip|host))/ { decide("deny") }
+line ~ /^(allow[ \t]+from[ \t]+all|require[ \t]+all[ \t]+granted)/ { decide("grant") }
+
+line ~ /^redirect(match)?[ \t]+(40[134]|410|gone)[ \t]/ {
+    pattern = line ~ /^redirectmatch/ ? unquoted($3) : "^" literal(unquoted($3)) ($3 ~ /\/"?$/ ? "" : "(/|$)")
+    by_redirect = by_redirect rule("$uri", "~", pattern, "$verdict", "deny")
+}
+line ~ /^rewritecond[ \t]/ { has_rewrite_condition = 1 }
+line ~ /^rewriterule[ \t]/ {
+    flags = tolower($4)
+    # Some apps deny a path by sending it to a page that does not exist.
+    is_denial = flags ~ /[[,](f|forbidden|g|gone|r=40[134])[],]/ || $3 == "error"
+    is_exception = $3 == "-" && flags ~ /[[,](l|last|end)[],]/
+    if (!has_rewrite_condition && (is_denial || is_exception)) {
+        pattern = unquoted($2)
+        operator = (sub(/^!/, "", pattern) ? "!~" : "~") (flags ~ /[[,](nc|nocase)[],]/ ? "*" : "")
+        # For Apache the first rule that matches counts, and here the last.
+        by_rewrite = rule("$relative", operator, pattern, "$verdict", is_denial ? "deny" : "") by_rewrite
+    }
+    has_rewrite_condition = 0
+}
+
+END {
+    end_file()
+    exit has_failed
+}
