@@ -18,7 +18,7 @@ static_site() {
 
 python_apps() {
     write blog/requirements.txt Django
-    has 'Detected Django.*uses SQLite' publish blog
+    has 'Detected Django.*keeps db.sqlite3' publish blog
     has 'Log in' visit blog/admin/login/
     has 'DJANGO Admin' visit blog/static/admin/css/base.css
     lacks DEBUG visit blog/unknown
