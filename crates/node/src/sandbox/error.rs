@@ -12,15 +12,25 @@ pub(crate) enum SandboxError {
     #[error("a sandbox needs an agent that runs as root; start this node's agent as root")]
     NotRoot,
     #[error("cannot close the ports of its sandbox: {0}")]
-    Firewall(String),
+    Firewall(FirewallError),
     #[error("cannot close its port to strangers: {0}. To leave it open, give the group `public: true`")]
-    OpenPort(String),
+    OpenPort(FirewallError),
     #[error("a sandbox needs the files of a release, and this command belongs to none")]
     NoRelease,
     #[error("the link {} may be the app's own, and could lead out of its sandbox; remove it, or use a bind mount", .0.display())]
     UntrustedLink(PathBuf),
     #[error("cannot set up its sandbox: cannot {verb} {}: {}{}", object.display(), reason(error), hint(error))]
     System { verb: &'static str, object: PathBuf, error: io::Error },
+}
+
+/// The firewall lacks the rules of a program.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum FirewallError {
+    /// With the message of the task that loads them.
+    #[error("{0}")]
+    Load(String),
+    #[error("the rules were not loaded in time; see `regrow doctor`")]
+    Timeout,
 }
 
 impl From<SandboxError> for WorldError {

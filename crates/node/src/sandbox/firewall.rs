@@ -1,6 +1,6 @@
 //! A program with a sandbox or a closed port starts only when the node's firewall has its rules. The feature `network` loads them.
 
-use super::error::SandboxError;
+use super::error::{FirewallError, SandboxError};
 use regrow_model::observed::WorldError;
 use regrow_model::sandbox::AppTraffic;
 use regrow_model::{Name, Workload};
@@ -73,18 +73,17 @@ impl SandboxFirewall {
         Ok(self.wait_for(is_closed).await.map_err(SandboxError::OpenPort)?)
     }
 
-    /// Errors: why the rules are not loaded.
-    async fn wait_for(&self, has_rules: impl Fn(&FirewallState) -> bool) -> Result<(), String> {
+    async fn wait_for(&self, has_rules: impl Fn(&FirewallState) -> bool) -> Result<(), FirewallError> {
         let mut state = self.state.subscribe();
         for _ in 0..WAITS_MAX {
             if timeout(WAIT, state.wait_for(|state| state.problem.is_none() && has_rules(state))).await.is_ok() {
                 return Ok(());
             }
             if let Some(why) = self.problem() {
-                return Err(why);
+                return Err(FirewallError::Load(why));
             }
         }
-        Err("the rules were not loaded in time; see `regrow doctor`".to_owned())
+        Err(FirewallError::Timeout)
     }
 
     /// Changes when a lease begins or ends.

@@ -5,7 +5,7 @@ use crate::client::iptables;
 use crate::client::may_change;
 use crate::decide::chains::Rules;
 use crate::decide::family::IpFamily;
-use crate::decide::sandbox::{NodeFacts, SandboxInputs, container_bridges, tunnel_ports};
+use crate::decide::sandbox::{KernelState, SandboxInputs, container_bridges, tunnel_ports};
 use crate::error::NetworkError;
 use futures_util::future::join_all;
 use regrow_control::features::network::NodeSandboxes;
@@ -47,7 +47,7 @@ impl SandboxRules {
         firewall.begin_load(&apps, &closed_ports);
         let mut result = Ok(());
         if needs_rules || self.marker.exists() {
-            let facts = NodeFacts {
+            let facts = KernelState {
                 tunnel_ports: tunnel_ports(&kernel_table("udp")),
                 container_bridges: if closed_ports.is_empty() {
                     BTreeSet::new()

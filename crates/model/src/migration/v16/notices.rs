@@ -67,7 +67,8 @@ pub(in crate::migration) fn notices(records: &Records) -> Vec<String> {
     }
     let has_backup_settings = records.get(CLUSTER).is_some_and(|cluster| cluster["backups"].is_object());
     if !has_backup_settings {
-        let (of_first_apps, of_all_apps) = (groups_of_apps(records, &first_apps), groups_of_apps(records, &apps));
+        let of_first_apps = groups_of_apps(records, &first_apps);
+        let of_all_apps = groups_of_apps(records, &apps);
         let had_no_backup = |slot: &&str| {
             let (group, _) = slot.rsplit_once('-').unwrap_or_default();
             of_first_apps.contains(group) || is_first_cluster && !of_all_apps.contains(group)

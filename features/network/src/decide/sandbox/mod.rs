@@ -14,7 +14,7 @@ mod writer;
 
 pub(crate) use closed::container_bridges;
 pub(crate) use tunnels::tunnel_ports;
-pub(crate) use writer::{NodeFacts, SandboxInputs};
+pub(crate) use writer::{KernelState, SandboxInputs};
 
 use super::chains::Rules;
 use super::family::IpFamily;
@@ -22,7 +22,7 @@ use writer::RuleWriter;
 
 impl SandboxInputs<'_> {
     /// `id`: that of the chains.
-    pub(crate) fn rules(&self, id: &str, family: IpFamily, facts: &NodeFacts) -> Rules {
+    pub(crate) fn rules(&self, id: &str, family: IpFamily, facts: &KernelState) -> Rules {
         let writer =
             RuleWriter { id, family, inputs: self, facts, apps: self.sandboxes.apps(), ports: self.sandboxes.ports() };
         Rules::stamped(

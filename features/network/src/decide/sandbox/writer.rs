@@ -24,8 +24,8 @@ pub(crate) struct SandboxInputs<'a> {
     pub(crate) containers: &'a [ContainerAddress],
 }
 
-/// What the rules need to know of the node's kernel.
-pub(crate) struct NodeFacts {
+/// The sockets and interfaces of the node that the rules depend on.
+pub(crate) struct KernelState {
     /// See [`tunnel_ports`](super::tunnel_ports).
     pub(crate) tunnel_ports: BTreeSet<u16>,
     /// See [`container_bridges`](super::container_bridges).
@@ -39,7 +39,7 @@ pub(super) struct RuleWriter<'a> {
     pub(super) id: &'a str,
     pub(super) family: IpFamily,
     pub(super) inputs: &'a SandboxInputs<'a>,
-    pub(super) facts: &'a NodeFacts,
+    pub(super) facts: &'a KernelState,
     pub(super) apps: BTreeMap<Name, AppTraffic>,
     pub(super) ports: BTreeSet<InstancePort<'a>>,
 }
