@@ -51,6 +51,9 @@ deploy --sandbox
 all_find shop ''
 soon has 'release: \[\]' regrow logs shop-release
 has 'job: \[\]' regrow job run shop-job
+ask='from socket import *; s = socket(type=SOCK_DGRAM); s.settimeout(5); s.bind(("", 31999)); s.connect(("10.77.0.1", 9200)); s.send(b"x"); s.recv(9)'
+python3 -c "$ask"
+has 'PermissionError|ConnectionRefused' exits 1 regrow shell --in shop-web-0 -- python3 -c "$ask"
 port=$(endpoints shop-db | cut -d: -f2)
 is 'stranger: []' visit 'closed own-port '{tcp,udp}" 10.77.0.$(node_of shop-db-0):$port"
 has 'shop-web-1 .* CPU +[0-9]+% +memory +[0-9.]+M' regrow status shop

@@ -1,5 +1,6 @@
 //! The chains that see all packets of the node. They find the sandbox that has sent a packet, and pass on only its packets.
 
+use super::verdict::ANY_MARK;
 use super::writer::{ChainName, RuleWriter, sent_by};
 use crate::decide::chains::Chain;
 use regrow_model::sandbox::{BRIDGE_PREFIX, COMMON_GROUP_ID, bridge_prefix};
@@ -25,7 +26,9 @@ impl RuleWriter<'_> {
             // Such a packet can have no mark.
             "-m conntrack --ctstate INVALID,UNTRACKED -j DROP".to_owned(),
             self.go_to(ChainName::Reply, "-m conntrack --ctdir REPLY"),
-            SKIP_UNLESS_NEW.to_owned(),
+            // A datagram can join the exchange that another program has just had from the same port. That has no mark.
+            format!("! -p udp {SKIP_UNLESS_NEW}"),
+            format!("-m connmark --mark {ANY_MARK} {SKIP_UNLESS_NEW}"),
         ]);
         rules.extend(self.apps.keys().map(|app| self.call(ChainName::of_app(app), &sent_by(app))));
         rules.push(self.call(ChainName::Target, ""));
