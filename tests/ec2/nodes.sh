@@ -73,9 +73,12 @@ has 'ready .* group=workers.*market=spot' regrow node ls
 regrow status
 [ -z "${BY_JOB:-}" ] || exit 0
 
+echo "--- the machines are workers, which get no master key"
+is 2 jq '[.nodes[] | select(.worker)] | length' <(regrow status --json)
+
 echo "--- the token in the user data is used up"
 grep -ohm 1 'rgwj_[A-Za-z0-9_-]*' ./*.user-data | sed -n 1p >token
-has 'is for the node workers-' exits 3 regrow node join token --no-service --data other --config other.yaml
+has 'is for the node workers-' exits 3 regrow node join token --address 10.77.0.9 --behind-nat --no-service --data other --config other.yaml
 is '[]' regrow node token --list --json
 
 requests() { while [ ! -e enough ]; do curl -fsS -o /dev/null 10.77.0.1:8080 && echo ok; sleep 0.05; done; }

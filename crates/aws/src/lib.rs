@@ -113,20 +113,29 @@ async fn post(
     action: &str,
     parameters: &[(String, String)],
 ) -> Result<Element, AwsError> {
-    let (name, version, own_url) = service.facts();
+    let (name, version, _) = service.facts();
     let body = form_urlencoded::Serializer::new(String::new())
         .extend_pairs([("Action", action), ("Version", version)])
         .extend_pairs(parameters)
         .finish();
     let domain = if region.starts_with("cn-") { "amazonaws.com.cn" } else { "amazonaws.com" };
-    let given = variable(own_url).or_else(|| variable("AWS_ENDPOINT_URL"));
-    let url = given.unwrap_or_else(|| format!("https://{name}.{region}.{domain}/"));
+    let url = given_endpoint(service).unwrap_or_else(|| format!("https://{name}.{region}.{domain}/"));
     let headers = match credentials {
         Some(credentials) => signed(credentials, region, name, &url, &body, SystemTime::now())
             .map_err(|why| AwsError::Credentials(format!("cannot sign a request to {url}: {why}")))?,
         None => vec![("content-type", FORM.to_owned())],
     };
     read(&send("POST", &url, &headers, &body, TIMEOUT).await.map_err(AwsError::Unavailable)?)
+}
+
+/// Whether calls go to AWS's public endpoint, and not to one that a variable names.
+pub fn has_public_endpoint(service: Service) -> bool {
+    given_endpoint(service).is_none()
+}
+
+fn given_endpoint(service: Service) -> Option<String> {
+    let (_, _, own_url) = service.facts();
+    variable(own_url).or_else(|| variable("AWS_ENDPOINT_URL"))
 }
 
 type Headers = Vec<(&'static str, String)>;

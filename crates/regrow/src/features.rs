@@ -82,7 +82,7 @@ pub(crate) async fn start(setup: &mut Setup) -> Result<Vec<Feature>, Failure> {
     let (logs, archive) = regrow_logs::tasks::start(agent)?;
     let (network, routing) = regrow_network::start(agent);
     let (routes, proxy) = regrow_proxy::start(agent, routing);
-    let mut features = vec![logs, network, routes];
+    let mut features = vec![logs, network, routes, regrow_ec2::watch_notices(agent)];
     // A worker passes the requests for these on to a control node.
     if let Some(store) = setup.direct.clone() {
         let (access, logins) = regrow_access::start(setup);

@@ -43,14 +43,19 @@ pub(crate) async fn create(
 }
 
 /// A token that admits one cloud machine under its name. Asking again gives the same one, and renews its time.
-pub async fn token_for_machine(agent: &Agent, node: &Name, lifetime: Duration) -> Result<Secret, AgentError> {
+pub async fn token_for_machine(
+    agent: &Agent,
+    node: &Name,
+    lifetime: Duration,
+    worker: bool,
+) -> Result<Secret, AgentError> {
     let (key, known) = read(agent, node).await?;
     let (text, record) = match known.and_then(|record| Some((Secret::new(record.text.clone()?), record))) {
         Some(known) => known,
         None => generate(agent, node, lifetime).await?,
     };
     let (only_for, expires) = (Some(node.clone()), now().after(lifetime));
-    write(key, &JoinToken { only_for, expires, text: Some(text.expose().to_owned()), ..record }).await?;
+    write(key, &JoinToken { only_for, expires, worker, text: Some(text.expose().to_owned()), ..record }).await?;
     Ok(text)
 }
 

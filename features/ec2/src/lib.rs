@@ -22,12 +22,17 @@ use tokio::task::AbortHandle;
 pub fn start(agent: &Agent) -> Feature {
     let tasks = vec![
         Task::new("machines", agent.clone(), supervise).except_in_drills().on_change(Duration::from_millis(500)),
-        Task::new("spot-notices", agent.clone(), tasks::notices::run).every(tasks::notices::INTERVAL),
         Task::with_spec("address-pools", |it| &it.pools, agent.clone(), tasks::pools::run)
             .on_leader()
             .except_in_drills(),
     ];
     Feature { tasks, ..Feature::default() }
+}
+
+/// Starts the part that workers run too.
+pub fn watch_notices(agent: &Agent) -> Feature {
+    let task = Task::new("spot-notices", agent.clone(), tasks::notices::run).every(tasks::notices::INTERVAL);
+    Feature { tasks: vec![task], ..Feature::default() }
 }
 
 /// The task of a group ends by itself with the leadership or the group.

@@ -126,9 +126,11 @@ impl<'a> Rights<'a> {
             Change::Delete(_) => return false,
         };
         match record {
-            Record::Condition(node, _) | Record::Images(node, _) | Record::Proxy(node, _) | Record::Tunnel(node, _) => {
-                node == worker
-            }
+            Record::Condition(node, _)
+            | Record::Images(node, _)
+            | Record::Notice(node, _)
+            | Record::Proxy(node, _)
+            | Record::Tunnel(node, _) => node == worker,
             Record::Template(name, node, _) => {
                 node == worker
                     && (view.templates.contains_key(name) || view.revision_of(&record.key()) != Revision::ZERO)

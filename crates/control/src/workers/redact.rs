@@ -22,6 +22,7 @@ pub(super) fn json(view: &View, key: &Key, with_details: bool) -> Option<Arc<[u8
         Key::Session(node) => whole(view.sessions.get(node)),
         Key::Condition(node) => whole(view.conditions.get(node)),
         Key::Images(node) => whole(view.images.get(node)),
+        Key::Notice(node) => whole(view.notices.get(node)),
         Key::Proxy(node) => whole(view.proxies.get(node)),
         Key::DesiredTunnel(node) => whole(view.tunnels.get(node)),
         Key::Tunnel(node) => whole(view.tunnel_states.get(node)),

@@ -64,6 +64,7 @@ impl Topic {
             Key::Session(node)
             | Key::Condition(node)
             | Key::Images(node)
+            | Key::Notice(node)
             | Key::Proxy(node)
             | Key::Tunnel(node)
             | Key::Checkout(_, node) => vec![Topic::Reports(node.clone())],
@@ -91,7 +92,6 @@ impl Topic {
             | Key::StoreMembers
             | Key::StoreMember(_)
             | Key::Machines(_)
-            | Key::Notice(_)
             | Key::Pool(_)
             | Key::Backup(_)
             | Key::DataBackup(_)
@@ -138,7 +138,8 @@ impl Topic {
                 keys.extend(members.map(|(name, _)| Key::Member(name.clone())));
             }
             Topic::Reports(node) => {
-                let own = [Key::DesiredNode, Key::Session, Key::Condition, Key::Images, Key::Proxy, Key::Tunnel];
+                let own =
+                    [Key::DesiredNode, Key::Session, Key::Condition, Key::Images, Key::Notice, Key::Proxy, Key::Tunnel];
                 keys.extend(own.map(|key| key(node.clone())));
                 keys.extend(view.checkouts.keys().map(|deploy| Key::Checkout(deploy.clone(), node.clone())));
                 keys.extend(reports.filter(|(_, at)| at == node).map(report));

@@ -215,6 +215,9 @@ pub struct Join {
     /// URLs of the cluster's store, for machines that get their keys in another way. Without it they join by token.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub store: Option<Vec<String>>,
+    /// `true`: the machines become control nodes, with the master key and all secrets. Default: a token makes them workers.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub control: bool,
     /// The package to install. Without it the image must have Regrow.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub package: Option<Package>,

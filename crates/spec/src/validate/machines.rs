@@ -145,6 +145,16 @@ fn join(join: &Join, at: &At<'_>, wrong: &mut Wrongs) {
     for key in ["node", "store"].into_iter().filter(|key| join.settings.contains_key(*key)) {
         wrong.key(&at.get("settings").get(key), format!("`{key}` is set by Regrow"), "remove it");
     }
+    let of_control_nodes = ["gossip", "rpc", "jobs", "join", "event-handler", "server", "share-keys"];
+    let is_worker = join.is_by_token() && !join.control;
+    for key in of_control_nodes.into_iter().filter(|key| is_worker && join.settings.contains_key(*key)) {
+        let hint = "remove it, or add `control: true` to `join`, which gives each machine all secrets";
+        wrong.key(
+            &at.get("settings").get(key),
+            format!("`{key}` is only for control nodes, and these are workers"),
+            hint,
+        );
+    }
     let Some(package) = &join.package else { return };
     let (at, example) = (at.get("package"), "https://files.example/regrow_1.0_amd64.deb");
     field::url(&at.get("url"), &package.url, "not the URL of a package", example, wrong);

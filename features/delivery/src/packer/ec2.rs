@@ -5,7 +5,7 @@ use super::builder::{Builder, SOURCE_FIELDS, Ssh};
 use super::cleanup::{Resources, TAG};
 use super::{Log, ssh::Machine};
 use base64::Engine;
-use regrow_aws::{AwsError, Element};
+use regrow_aws::{AwsError, Element, Service};
 use regrow_build::error::{Cannot, Error, Result};
 use regrow_build::{Scratch, program};
 use regrow_control::features::machines::CloudErrorKind;
@@ -188,6 +188,18 @@ impl ImageBuild<'_> {
         Ok(prefixed("NetworkInterface.1", [own, place].concat()))
     }
 
+    /// The addresses that the temporary security group admits.
+    fn sources(&self) -> Result<Vec<String>> {
+        let network = &self.builder.network;
+        if !network.sources.is_empty() {
+            return Ok(network.sources.clone());
+        }
+        // Another endpoint is a private link, or another cloud.
+        let has_public_route =
+            network.has_public_address != Some(false) && regrow_aws::has_public_endpoint(Service::Ec2);
+        self.api.runtime.block_on(super::own_address::sources(has_public_route))
+    }
+
     fn create_security_group(&self, port: u16) -> Result<String> {
         let (api, name, network) = (&self.api, &self.resources.name, &self.builder.network);
         let vpc = match (&network.vpc, &network.subnet) {
@@ -203,9 +215,8 @@ impl ImageBuild<'_> {
             })
         };
         let group = text(&until_listed(name, || create().map(Vec::from_iter))?, "groupId")?;
-        let (port, anywhere) = (port.to_string(), ["0.0.0.0/0".to_owned()]);
-        let sources =
-            numbered("IpRanges.{}.CidrIp", if network.sources.is_empty() { &anywhere[..] } else { &network.sources });
+        let port = port.to_string();
+        let sources = numbered("IpRanges.{}.CidrIp", &self.sources()?);
         let rule = [pairs(&[("IpProtocol", "tcp"), ("FromPort", &port), ("ToPort", &port)]), sources].concat();
         let parameters = [pairs(&[("GroupId", &group)]), prefixed("IpPermissions.1", rule)].concat();
         api.call_unless(AwsError::is_duplicate, "AuthorizeSecurityGroupIngress", &parameters)?;

@@ -14,6 +14,7 @@ mod ec2;
 mod expand;
 mod fields;
 mod image;
+mod own_address;
 mod policy;
 mod provision;
 mod provisioner;

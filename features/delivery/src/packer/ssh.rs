@@ -78,7 +78,7 @@ impl Machine<'_> {
                 }
                 Err(error) if !is_down(&error) && self.folder.join("held").exists() && hold() => return Ok(()),
                 Err(error) if start.elapsed() > self.settings.timeout => {
-                    let help = "check `ssh_username`, `ssh_interface` and the route to it";
+                    let help = "check `ssh_username`, `ssh_interface`, `temporary_security_group_source_cidrs` and the route to it";
                     return Err(Error::Failed(format!("cannot log in at {}: {error}; {help}", self.address)));
                 }
                 Err(_) => std::thread::sleep(RETRY),

@@ -55,10 +55,8 @@ impl Caller {
 
     async fn join_token(&self, name: &Name) -> Result<Option<Secret>, AgentError> {
         let spec = self.state.spec_of(&self.state.machines[name]);
-        if !spec.join.as_ref().is_some_and(Join::is_by_token) {
-            return Ok(None);
-        }
-        regrow_cluster::token_for_machine(&self.agent, name, spec.boot_within.0).await.map(Some)
+        let Some(join) = spec.join.as_ref().filter(|join| Join::is_by_token(join)) else { return Ok(None) };
+        regrow_cluster::token_for_machine(&self.agent, name, spec.boot_within.0, !join.control).await.map(Some)
     }
 
     async fn load(&self) -> Result<f64, String> {

@@ -95,6 +95,11 @@ pub fn plan(view: &View, now: Time) -> Plan {
 
 /// Whether a node is a spot instance of a group. No other node asks the instance metadata service for notices.
 pub fn watches_notices(view: &View, node: &Name) -> bool {
+    // A worker does not get the states of groups.
+    if view.is_worker(node) {
+        let has_spot_tag = |tags: &BTreeMap<String, String>| tags.get("market") == Some(&Market::Spot.to_string());
+        return view.tags(node).is_some_and(|tags| tags.contains_key("subnet") && has_spot_tag(tags));
+    }
     view.machine_states.values().any(|state| state.machines.get(node).is_some_and(|it| it.market == Market::Spot))
 }
 
