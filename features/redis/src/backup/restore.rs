@@ -249,6 +249,15 @@ impl Restore {
         })
     }
 
+    /// Refuses a target that would make room for the restored keys by removing others.
+    pub fn check_keeps_keys(&self) -> Result<(), BackupError> {
+        let Some(policy) = &self.evicts else { return Ok(()) };
+        Err(BackupError::refused(
+            format!("the target evicts keys when its memory is full ({policy})"),
+            "set its `maxmemory-policy` to `noeviction`; for a cache, give --allow-eviction",
+        ))
+    }
+
     pub(super) fn client(&self) -> ReliableClient {
         let (deployment, partitions, who) =
             (self.deployment.clone(), Arc::clone(&self.partitions), Arc::clone(&self.who));

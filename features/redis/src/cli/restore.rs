@@ -29,6 +29,9 @@ pub struct Args {
     /// Allow a target that has keys. Keys that are also in the backup are replaced, others stay
     #[arg(long)]
     replace: bool,
+    /// Allow a target that evicts keys when its memory is full, such as a cache
+    #[arg(long)]
+    allow_eviction: bool,
     /// Restore database FROM to database TO. Default: the same number
     #[arg(long, value_name = "FROM=TO", value_parser = database)]
     db: Vec<(u32, u32)>,
@@ -75,6 +78,9 @@ pub(super) async fn run(args: Args, io: &mut Io) -> Result<Exit, Failure> {
     let dialer = args.access.dialer(to.tls)?;
     let places = Places { to: args.db.iter().copied().collect(), left: args.leave_db.clone() };
     let restore = Restore::prepare(backup, &to, &dialer, args.replace, args.without_modules, places, patience).await?;
+    if !args.allow_eviction {
+        restore.check_keeps_keys()?;
+    }
     let total = manifest.bytes();
     let mut text = format!(
         "backup of {}, started {}: {keys} keys, {} in {} file(s), verified\nto {}: {} master(s), {} keys",

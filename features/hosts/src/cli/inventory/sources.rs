@@ -19,12 +19,15 @@ use std::time::Duration;
 const DATABASE_VARIABLES: [&str; 7] =
     ["PGHOST", "PGPORT", "PGDATABASE", "PGUSER", "PGSERVICE", "MYSQL_HOST", "MYSQL_TCP_PORT"];
 
+/// An older answer may name addresses that belong to somebody else by now.
+const LAST_ANSWER_AGE_MAX: Duration = Duration::from_hours(1);
+
 #[derive(Args)]
 pub(super) struct Sources {
     /// `cluster`, a *.csv file, a *.tfstate or *.json file of Terraform, or a file that lists sources. Can be repeated; later ones win
     #[arg(long, env = "REGROW_INVENTORY", value_name = "SOURCE", default_value = "cluster")]
     from: Vec<PathBuf>,
-    /// Fail if a source cannot be read, instead of using its last good answer
+    /// Fail if a source cannot be read, instead of using its good answer of the last hour
     #[arg(long)]
     strict: bool,
 }
@@ -68,7 +71,8 @@ impl Sources {
             Err(failure) => failure,
         };
         let message = if message.contains(&source.to_string()) { message } else { format!("{source}: {message}") };
-        let (hosts, age) = cache.read().filter(|_| !self.strict).ok_or_else(|| Failure::new(code, &message))?;
+        let last = cache.read().filter(|(_, age)| !self.strict && *age <= LAST_ANSWER_AGE_MAX);
+        let (hosts, age) = last.ok_or_else(|| Failure::new(code, &message))?;
         let age = humantime::format_duration(Duration::from_secs(age.as_secs()));
         say(format!("Warning: {message}\n  using its last good answer, which is {age} old"));
         Ok(hosts)
