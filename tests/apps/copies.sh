@@ -61,7 +61,11 @@ is 'hi key-of-staging  staging.test' get https://staging.test
 is 'pg://shop:other@db' get https://staging.test/migrated
 has '@db \*\*\* staging' regrow job run staging-shop-dump
 sed -i 's/GREETING: hi/&gh/' shop/regrow.yaml
+mkdir shop/config
+echo key-of-production >shop/config/master.key
+has "does not get the app's secrets in config/master.key" staging --dry-run
 [ "$(staging)" = https://staging.test ]
+regrow shell --app staging-shop web -- test ! -e config/master.key
 is 'high key-of-staging  staging.test' get https://staging.test
 regrow rollback --app staging-shop
 soon is 'hi key-of-staging  staging.test' get https://staging.test

@@ -143,3 +143,21 @@ fn an_app_with_its_own_postgres_under_load() {
     needs!(SCRIPT, Installed("shop-wheels"), "haproxy", "openssl", "pebble", "pg_lsclusters", "wrk");
     run("apps/own_postgres.sh", 4, &[], &[("WHEELS", installed("shop-wheels").as_os_str())]);
 }
+
+#[test]
+fn a_release_drops_no_file_that_the_app_has_written() {
+    needs!(SCRIPT, Installed("restic"), "busybox", "haproxy");
+    run("apps/written.sh", 1, &["restic"], &[]);
+}
+
+#[test]
+fn an_app_that_fills_the_disk_is_stopped() {
+    needs!(SCRIPT, "haproxy");
+    run("apps/full_disk.sh", 1, &[], &[]);
+}
+
+#[test]
+fn a_few_slow_requests_show_in_the_percentiles() {
+    needs!(SCRIPT, "busybox", "haproxy");
+    run("apps/latency.sh", 1, &[], &[]);
+}

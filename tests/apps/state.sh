@@ -38,6 +38,19 @@ has 'own volume /data.*one replica' plan blog --file compose.yaml
 echo 'services: {web: {image: base}}' >blog/compose.yaml
 has 'volume /data, which is empty after a rename' plan blog --file compose.yaml
 
+mkdir wiki
+echo '{app: wiki, groups: {web: {provider: docker, image: base}}}' >wiki/regrow.yaml
+has 'volume /data.*`volumes: .*`tmpfs: \[/data\]`' exits 2 plan wiki
+
+echo "--- a file that a container has written outside its volume"
+regrow shell --app notes web -- /busybox sh -c '/busybox mkdir /scans; echo scan >/scans/first'
+cp notes/Dockerfile Dockerfile.kept
+echo 'ENV MODE=next' >>notes/Dockerfile
+has 'would drop files that the app has written.*/scans on n1' exits 1 regrow deploy -C notes --build local
+regrow shell --app notes web -- /busybox rm -r /scans
+mv Dockerfile.kept notes/Dockerfile
+regrow deploy -C notes --build local
+
 echo "--- without the cache, each build has a new id"
 cat >bin/docker <<END
 #!/bin/bash

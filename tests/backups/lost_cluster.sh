@@ -77,6 +77,7 @@ END
 regrow deploy -C blog --domain blog.test
 regrow proxy ca >ca.pem
 regrow token create ci --role operator >ci.token
+regrow token create stolen --role operator >stolen.token
 
 for app in shop blog; do
     while sleep 0.1; do site 2 $app add 2>/dev/null || true; done >$app.acknowledged &
@@ -93,6 +94,10 @@ has 'blog-db-0 is made.*shop-web-0 is made.*the releases is made, on s3://backup
 has 'the releases is intact' regrow backup verify
 has 'cluster +[0-9]+s ago, on s3://backups/prod; last verified: [0-9]+s ago' regrow status
 serial=$(certificate 2)
+backups_of_cluster() { regrow kv get /regrow/observed/cluster-backup | jq .revision; }
+before=$(backups_of_cluster)
+regrow token revoke stolen
+soon lacks "^$before$" backups_of_cluster
 mkdir old
 cp m2/var/lib/regrow/keys/node.* old
 
@@ -126,6 +131,7 @@ site 5 shop add >>shop.saved
 site 5 blog add >>blog.saved
 authority=config/regrow/contexts/default/ca.pem
 has '3 nodes' regrow --agent https://10.77.0.6:8500 --tls-ca $authority --token-file ci.token status
+has revoked exits 3 regrow --agent https://10.77.0.6:8500 --tls-ca $authority --token-file stolen.token status
 exits '3|5' regrow --agent https://10.77.0.6:8500 --tls-ca $authority --tls-cert old/node.pem --tls-key old/node.key status
 has '"can_lose": ?1' inside 5 regrow store status --json
 regrow backup now

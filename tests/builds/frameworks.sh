@@ -8,12 +8,27 @@ static_site() {
     write site/docs/index.html docs
     write site/.private secret
     write site/.well-known/security.txt contact
+    write site/dump.sql rows
+    write site/assets/menu-ABCDEFGH.js 'by hand'
     publish site
+    lacks immutable visit site/assets/menu-ABCDEFGH.js -I
     has Home visit site/deep/link
     is docs visit site/docs -L
     is contact visit site/.well-known/security.txt
-    for path in .private .regrow-env missing.js; do has '404 Not Found' visit site/$path; done
+    for path in .private .regrow-env dump.sql missing.js; do has '404 Not Found' visit site/$path; done
     has 'cache-control: no-cache.*content-encoding: gzip' visit site/ -I --compressed
+
+    # A committed rule counts although git ignores its folder, and although that folder is data.
+    write scans/regrow.yaml '{app: scans, groups: {web: {command: [regrow-static, .], data: [uploads], domain: scans.localhost}}}'
+    write scans/index.html scans
+    write scans/uploads/.htaccess 'Require all denied'
+    write scans/.gitignore uploads
+    git init -q scans
+    git -C scans add --force uploads
+    regrow deploy -C scans
+    regrow shell --app scans web -- sh -c 'echo scan | tee uploads/scan.txt open.txt'
+    is scan visit scans/open.txt
+    has '404 Not Found' visit scans/uploads/scan.txt
 }
 
 python_apps() {

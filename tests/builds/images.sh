@@ -36,6 +36,8 @@ is '' with_docker 1 docker images -q
 without_docker -C shop --profile staff --domain front=shop.localhost --domain admin=admin.localhost
 # The next deploy needs none of the flags.
 without_docker -C shop
+is first visit shop/
+without_docker -C shop --file compose.yaml --file compose.override.yaml
 is overridden visit shop/
 is admin visit admin/
 is committed visit shop/site.txt

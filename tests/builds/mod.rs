@@ -24,7 +24,7 @@ fn a_node_builds_the_images_of_a_compose_file() {
 
 #[test]
 fn a_folder_of_html_is_served() {
-    needs!(SCRIPT, Installed("channel"), "haproxy", "iptables");
+    needs!(SCRIPT, Installed("channel"), "git", "haproxy", "iptables");
     with_mirrors("builds/frameworks.sh", "channel", "static_site");
 }
 
@@ -70,6 +70,13 @@ mod long {
     }
 
     #[test]
+    fn apps_without_a_spec_keep_every_upload_and_row() {
+        needs!(SCRIPT, Installed("large-channel"), Installed("build-wheels"), Installed("build-npm"));
+        needs!(Installed("restic"), "haproxy", "iptables");
+        on_hosts(4, "builds/kept_data.sh", "large-channel", "", &["restic"]);
+    }
+
+    #[test]
     fn php_sinatra_and_go_run() {
         needs!(SCRIPT, Installed("large-channel"), "haproxy", "iptables", "ruby");
         with_mirrors("builds/frameworks.sh", "large-channel", "other_apps");
@@ -95,7 +102,11 @@ mod long {
 }
 
 fn with_mirrors(script: &str, channel: &str, languages: &str) {
+    on_hosts(3, script, channel, languages, &[]);
+}
+
+fn on_hosts(host_count: u8, script: &str, channel: &str, languages: &str, programs: &[&str]) {
     let [channel, wheels, npm] = [channel, "build-wheels", "build-npm"].map(installed);
     let folders = [("CHANNEL", channel.as_os_str()), ("WHEELS", wheels.as_os_str()), ("NPM_CACHE", npm.as_os_str())];
-    run(script, 3, &[], &[&folders[..], &[("LANGUAGES", languages.as_ref())]].concat());
+    run(script, host_count, programs, &[&folders[..], &[("LANGUAGES", languages.as_ref())]].concat());
 }

@@ -14,6 +14,8 @@ printf 'Django\r\n' | iconv -t UTF-16 >blog/requirements.txt
 has 'Detected Django.*keeps db.sqlite3, photos' plan blog
 sqlite3 blog/help.db 'create table pages (text)'
 has 'keeps db.sqlite3, help.db, photos' plan blog
+has 'site/settings.py has only SQLite.*dj_database_url' exits 2 plan blog --db postgres
+echo 'DATABASES["default"] |= dj_database_url.config()' >>blog/site/settings.py
 has 'keeps photos\.' plan blog --db postgres
 has 'the app has its own DATABASE_URL' exits 3 plan blog --db postgres --env-file <(echo DATABASE_URL=postgres://old.test)
 write blog/Procfile 'web: gunicorn site.wsgi'

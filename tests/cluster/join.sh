@@ -91,6 +91,7 @@ gossip=$(<n3/keys/gossip.key)
 has 'add --keep-tokens.*: planted, child.*certificate of n3 is revoked.*revoked: planted, child' at 3 node remove n3
 wait "$(<n3.pid)"
 exits 1 test -e n3/keys/ca.key
+exits 1 test -e n3.key
 for token in planted child; do soon has revoked exits 3 as $token node ls; done
 as boss node ls
 lacks legacy regrow service ls
@@ -101,6 +102,14 @@ for token in planted-join many; do has 'token was revoked' exits 3 set_up 3 join
 regrow node token | set_up 3 join
 run 3
 soon has 'n3 +[0-9.:]+ +alive' regrow serf members
+
+echo "--- a token that a backup brings back stays revoked"
+regrow token create stolen --role admin >stolen.token
+record=$(regrow kv get /regrow/access/token/stolen)
+regrow token revoke stolen
+printf %s "$record" | etcdctl --cacert n1/keys/ca.pem --cert n1/keys/node.pem --key n1/keys/node.key --endpoints https://10.77.0.1:2379 put /regrow/access/token/stolen
+has revoked exits 3 as stolen node ls
+soon has '"revoked"' regrow kv get /regrow/access/token/stolen
 
 echo "--- all nodes are lost"
 soon at 2 token ls

@@ -72,11 +72,12 @@ deploy
 regrow group scale shop-web 1
 soon is 'row late row' xargs -a $shared/shop.db
 
-echo "--- so must a file that has replaced its link"
+echo "--- a file that has replaced its link is kept"
 echo saved >dump
 mv dump "/proc/$(only_pid)/cwd/shop.db"
 touch shop/new-code
-has 'has replaced the link' exits 1 deploy
+deploy
+soon is 'saved row' xargs -a $shared/shop.db
 
 echo "--- the data outlives its first release, and stays with its project"
 regrow app rm shop --yes
@@ -87,7 +88,7 @@ cp shop/regrow.yaml other/shop
 repository other/shop
 has 'the removed app shop.* another project' exits 3 regrow deploy -C other/shop </dev/null
 deploy
-soon is 'row late row row' xargs -a $shared/shop.db
+soon is 'saved row row' xargs -a $shared/shop.db
 
 echo "--- a worker also keeps the releases of an app that its spec has stopped"
 echo '    size: 0' >>shop/regrow.yaml

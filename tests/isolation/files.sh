@@ -48,10 +48,12 @@ sed -i 's/notes,/notes, uploads,/' shop/regrow.yaml
 exits 1 deploy 2>&1 | tee refusal
 copy=$(grep -om1 'cp -aT .*' refusal)
 sh -c "$copy"
-deploy
-is 'picture shipped' inside web 'cat uploads/first pages/index | xargs'
+has 'would drop files.*pages on n1' exits 1 deploy
+regrow deploy retry shop
+soon is 'picture shipped' inside web 'cat uploads/first pages/index | xargs'
 
 echo "--- a rollback gets the release as it was shipped, and its changes are saved"
+regrow status --wait 1m
 inside web 'echo defaced >pages/index'
 echo second >shop/version
 deploy

@@ -1,6 +1,7 @@
 """Stands in for Cloudflare's API, with the zone example.com. Source: its API reference, "DNS Records" and "Rate limits".
 
 The file `records` lists what it has besides a wildcard for another server. While the file `throttled` exists, every request gets 429.
+The file `proxied` turns the proxy on for the present records, as a user does in the dashboard.
 """
 
 import json
@@ -31,12 +32,17 @@ class Handler(BaseHTTPRequestHandler):
         body = self.rfile.read(int(self.headers["content-length"] or 0))
         if Path("throttled").exists():
             return self.respond(429, error="Please wait and consider throttling your request speed")
+        if Path("proxied").exists():
+            Path("proxied").unlink()
+            for record in records.values():
+                record["proxied"] = True
         if self.headers["authorization"] != "Bearer right-token":
             return self.respond(403, error=f"Invalid access token {self.headers['authorization']}")
         if url.path == "/client/v4/zones":
             return self.respond(200, [{"id": "z1", "name": "example.com"}] if query["name"] == "example.com" else [])
         if (self.command, url.path) == ("GET", RECORDS_PATH):
-            found = [record for record in records.values() if (record["name"], record["type"]) == (query["name"], query["type"])]
+            found = [record for record in records.values() if record["name"] == query["name"]]
+            found = [record for record in found if query.get("type") in (None, record["type"])]
             return self.respond(200, found)
         if (self.command, url.path) == ("POST", RECORDS_PATH):
             record = {**json.loads(body), "id": uuid.uuid4().hex}
@@ -45,7 +51,7 @@ class Handler(BaseHTTPRequestHandler):
             records[record["id"]] = record
         else:
             record = records.pop(url.path.rsplit("/", 1)[1])
-        lines = sorted(f"{record['name']} {record['type']} {record['content']}\n" for record in records.values() if record["id"] != "old")
+        lines = sorted(f"{record['name']} {record['type']} {record['content']}{' proxied' * record['proxied']}\n" for record in records.values() if record["id"] != "old")
         Path("records").write_text("".join(lines))
         return self.respond(200, record)
 

@@ -43,3 +43,8 @@ rm throttled
 regrow route retry
 soon is 'shop.example.com A 203.0.113.2' cat records
 soon has 'shop.example.com points to 203.0.113.2' regrow events
+
+echo "--- a name stays behind Cloudflare's proxy when its last record is replaced"
+touch proxied
+apply 'n1: [203.0.113.3]'
+soon is 'shop.example.com A 203.0.113.3 proxied' cat records

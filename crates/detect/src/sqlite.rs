@@ -2,7 +2,7 @@
 
 use crate::Source;
 use crate::language::python;
-use crate::source::{capture, folder_of, path_in};
+use crate::source::{capture, folder_of, path_in, regex};
 use regrow_model::app::join;
 
 /// The paths that must outlive a release. `found`: the databases in the developer's folder, and the names in the code.
@@ -17,6 +17,17 @@ pub fn kept_paths(source: &Source<'_>, found: &[&str]) -> Vec<String> {
     let paths = found.iter().filter_map(|path| join("", path)).filter(|path| !path.contains(['$', '{', '%', '*']));
     let of_name = |name: String| ignored_path(source, &name).into_iter().chain(places_of(source, name)).collect();
     paths.flat_map(|path| if path.contains('/') { vec![path] } else { of_name(path) }).collect()
+}
+
+/// The settings of a Django project, if they name SQLite and no other database. Such an app ignores `DATABASE_URL`.
+pub fn only_database_of_django<'a>(source: &Source<'a>) -> Option<&'a str> {
+    python::manage_script(source)?;
+    let other =
+        regex(r"DATABASE_URL|database_url|\.db(_url)?\(|heroku|postgres|postgis|[\x22']ENGINE[\x22'] *: *[^\x22' ]");
+    if python::settings_files(source).any(|path| other.is_match(&source.code(path))) {
+        return None;
+    }
+    python::settings_files(source).find(|path| source.code(path).contains("backends.sqlite3"))
 }
 
 /// The commands in Node's script `build` that migrate. There they reach only a copy of the database.

@@ -159,7 +159,7 @@ pub struct DatabaseFolder {
     pub folder: String,
 }
 
-/// A database server that is backed up by its dump program.
+/// A database server that would not start from a copy of the files that it is using.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum DatabaseEngine {
@@ -167,6 +167,10 @@ pub enum DatabaseEngine {
     Postgres,
     /// MySQL or MariaDB.
     Mysql,
+    /// MongoDB.
+    Mongodb,
+    /// Elasticsearch or OpenSearch.
+    Elasticsearch,
 }
 
 /// The instances that must not run during one backup: `/regrow/desired/backup-stop/<id>`. The leader deletes it afterwards.
@@ -371,6 +375,8 @@ impl fmt::Display for DatabaseEngine {
         f.write_str(match self {
             DatabaseEngine::Postgres => "PostgreSQL",
             DatabaseEngine::Mysql => "MySQL",
+            DatabaseEngine::Mongodb => "MongoDB",
+            DatabaseEngine::Elasticsearch => "Elasticsearch",
         })
     }
 }

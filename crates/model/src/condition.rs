@@ -13,6 +13,9 @@ pub struct Condition {
     /// Which other disks with the data of its instances are full, nearly full or read-only.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub data_disks: Option<String>,
+    /// Which apps were stopped there, because they filled its disk.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub disk_reserve: Option<String>,
     /// Why its certificate, which ends soon, is not renewed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub certificate: Option<String>,
@@ -32,6 +35,8 @@ pub enum Subject {
     Disk,
     /// See [`Condition::data_disks`].
     DataDisks,
+    /// See [`Condition::disk_reserve`].
+    DiskReserve,
     /// See [`Condition::certificate`].
     Certificate,
     /// See [`Condition::address`].
@@ -57,6 +62,7 @@ impl Condition {
         match subject {
             Subject::Disk => self.disk.as_deref(),
             Subject::DataDisks => self.data_disks.as_deref(),
+            Subject::DiskReserve => self.disk_reserve.as_deref(),
             Subject::Certificate => self.certificate.as_deref(),
             Subject::Address => self.address.as_deref(),
         }

@@ -2,7 +2,7 @@
 
 use crate::spec::quoted::quoted;
 use std::fmt;
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::str::FromStr;
 
 /// Source: RFC 1035, section 2.3.4.
@@ -102,6 +102,18 @@ json_schema_of!(Domain, {
     "description": "A host name, a wildcard as *.example.com, an IPv4 address, or * for all others.",
     "pattern": "^[-A-Za-z0-9.*]+$"
 });
+
+/// Whether the internet cannot reach an address.
+pub fn is_private_address(address: IpAddr) -> bool {
+    match address {
+        IpAddr::V4(ip) => {
+            // Source: RFC 6598. Carriers and Tailscale use it.
+            let is_shared = matches!(ip.octets(), [100, 64..=127, ..]);
+            ip.is_private() || ip.is_loopback() || ip.is_link_local() || is_shared
+        }
+        IpAddr::V6(ip) => ip.is_loopback() || ip.is_unique_local() || ip.is_unicast_link_local(),
+    }
+}
 
 #[cfg(test)]
 mod tests {

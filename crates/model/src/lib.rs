@@ -66,7 +66,7 @@ pub use action::Action;
 pub use cause::CauseId;
 pub use definition::Definition;
 pub use digest::Digest;
-pub use domain::Domain;
+pub use domain::{Domain, is_private_address};
 pub use event::{Event, EventId};
 pub use key::Key;
 pub use name::{InstanceId, Name, NameError};

@@ -131,6 +131,9 @@ pub const UPLOAD_FILE_BYTES_MAX: u64 = 8 << 30;
 pub const MANIFEST_BYTES_MAX: usize = 64 << 20;
 /// Largest secret, bytes: a key or a chain of certificates, not an archive.
 pub const SECRET_BYTES_MAX: usize = 64 << 10;
+
+/// The most that the variables of an app have together. Linux allows 2 MiB for a command and its environment.
+pub const VARIABLES_BYTES_MAX: usize = 1 << 20;
 /// Newest versions of a secret that are kept, beside those that instances use.
 pub const SECRET_VERSIONS_KEPT: usize = 10;
 

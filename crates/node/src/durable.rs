@@ -58,7 +58,7 @@ impl Reserved {
 }
 
 /// Reads JSON from `path`; `None` when there is no such file, or when it is not ours to understand.
-pub(crate) fn read_json<T: DeserializeOwned>(path: &Path) -> Option<T> {
+pub fn read_json<T: DeserializeOwned>(path: &Path) -> Option<T> {
     try_read_json(path).ok().flatten()
 }
 

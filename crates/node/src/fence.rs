@@ -160,7 +160,7 @@ fn millis_since_boot() -> u64 {
 }
 
 /// The first process of an instance, if it runs.
-fn running(data: &Path, id: &InstanceId) -> Option<ProcessId> {
+pub(crate) fn running(data: &Path, id: &InstanceId) -> Option<ProcessId> {
     let folder = Folder::of(data, id);
     folder.state().ok().flatten().and_then(|state| state.alive()).or_else(|| docker::record::process(&folder))
 }

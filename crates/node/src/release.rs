@@ -29,6 +29,11 @@ impl Release {
         Some(Release { folder, secret_files: Arc::default() })
     }
 
+    /// The folder with its files.
+    pub fn folder(&self) -> &Path {
+        &self.folder
+    }
+
     /// The real path of the folder that the releases of its app share. Blocks.
     pub(crate) fn shared_folder(&self) -> std::io::Result<PathBuf> {
         self.folder.join("../../shared").canonicalize()

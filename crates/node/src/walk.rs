@@ -25,11 +25,25 @@ impl FolderEntry<'_> {
     pub(crate) fn file_type(&self) -> FileType {
         FileType::from_raw_mode(self.stat.st_mode)
     }
+
+    /// Its path from the top.
+    pub(crate) fn path(&self) -> PathBuf {
+        self.folder.join(OsStr::from_bytes(self.name.to_bytes()))
+    }
 }
 
 /// Calls `visit` for everything below `top`, except in `lost+found`, until it breaks. A file has nothing below it.
 pub(crate) fn below(
     top: &Path,
+    visit: impl FnMut(&FolderEntry<'_>) -> io::Result<ControlFlow<()>>,
+) -> io::Result<ControlFlow<()>> {
+    below_except(top, |_| false, visit)
+}
+
+/// The same without some entries, and without all that is below those.
+pub(crate) fn below_except(
+    top: &Path,
+    is_skipped: impl Fn(&FolderEntry<'_>) -> bool,
     mut visit: impl FnMut(&FolderEntry<'_>) -> io::Result<ControlFlow<()>>,
 ) -> io::Result<ControlFlow<()>> {
     let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC;
@@ -53,6 +67,9 @@ pub(crate) fn below(
             Err(Errno::NOENT) => continue,
             stat => FolderEntry { parent, folder: &path, name, stat: stat? },
         };
+        if is_skipped(&entry) {
+            continue;
+        }
         if visit(&entry)?.is_break() {
             return Ok(ControlFlow::Break(()));
         }

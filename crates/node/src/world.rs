@@ -21,7 +21,7 @@ use regrow_model::{Action, Digest, Found, InstanceId, Name, Observation, Outcome
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
 use tokio::sync::mpsc;
 
@@ -40,6 +40,8 @@ struct Inner {
     providers: Providers,
     files: Files,
     checks: Checks,
+    /// The groups that must not start, each with the reason.
+    barred: Mutex<BTreeMap<Name, String>>,
     /// Held for as long as the world is.
     _lock: std::fs::File,
 }
@@ -75,6 +77,7 @@ impl LocalNode {
             data,
             checks: Checks::new(seen, providers.containers.clone(), secrets, shim),
             providers,
+            barred: Mutex::default(),
             _lock: lock,
         };
         Ok(LocalNode { inner: Arc::new(inner) })
@@ -116,6 +119,9 @@ impl LocalNode {
                 {
                     return outcome;
                 }
+                if let Some(why) = regrow_sys::lock(&self.inner.barred).get(&instance.group) {
+                    return failed(None, error(WorldErrorKind::DiskFull, format!("cannot start {instance}: {why}")));
+                }
                 providers.start(instance, *incarnation, workload, listen.as_ref(), *closed_port, data.as_deref()).await
             }
             Action::Stop { instance, incarnation, signal, grace } => {
@@ -136,6 +142,16 @@ impl LocalNode {
                 Err(error) => failed(Stage::Write, error),
             },
         }
+    }
+
+    /// Refuses to start the instances of these groups for lack of room, each with its reason. All other groups may start.
+    pub fn bar(&self, groups: BTreeMap<Name, String>) {
+        *regrow_sys::lock(&self.inner.barred) = groups;
+    }
+
+    /// Kills an instance at once. Its end counts as a crash.
+    pub fn kill(&self, instance: &InstanceId) {
+        crate::disk_use::kill_instance(&self.inner.data, instance);
     }
 
     /// Starts a command that runs like an instance.

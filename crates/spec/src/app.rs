@@ -41,10 +41,11 @@ pub(super) fn expand(root: &mut Node, wrong: &mut Wrongs) {
     if let Some(app) = app.clone().filter(|_| root.member("cluster").is_none()) {
         members(root).into_iter().for_each(|sections| sections.push(member("cluster", app.clone())));
     }
-    for key in ["release", "build", "builder", "packages", "external", "sandbox", "firewall", "databases"]
-        .into_iter()
-        .filter_map(|key| root.member(key))
-        .filter(|_| app.is_none())
+    for key in
+        ["release", "build", "builder", "packages", "external", "inherited_files", "sandbox", "firewall", "databases"]
+            .into_iter()
+            .filter_map(|key| root.member(key))
+            .filter(|_| app.is_none())
     {
         let message = format!("`{}` is for the spec of an app", key.key);
         wrong.push(Wrong::new(key.key_place, message).path(&key.key).help("add the app's name: `app: shop`"));

@@ -10,7 +10,7 @@ use std::sync::Arc;
 /// Also returns the logins, for the web page.
 pub fn start(setup: &Setup) -> (Feature, Arc<LimitedLogins>) {
     let agent = &setup.agent;
-    let tokens = Arc::new(Tokens::new(agent.store.clone(), setup.guard.clone(), setup.journal().clone()));
+    let tokens = Arc::new(Tokens::new(agent.clone(), setup.guard.clone(), setup.journal().clone()));
     let logins = Arc::new(LoginsApi { agent: agent.clone(), tokens: tokens.clone(), secrets: agent.secrets.clone() });
     let tasks = setup.settings.keys.iter().map(|_| tasks::task(logins.clone())).collect();
     let logins = LimitedLogins::new(logins);

@@ -1,10 +1,12 @@
 //! The registry of tokens, in the store.
 
+use regrow_agent::Agent;
 use regrow_agent::access::{Journal, record};
 use regrow_api::access::Guard;
-
 use regrow_api::wire::{AuditQuery, CreatedToken, TokenLine, TokenRequest, TokenState};
 use regrow_api::{AgentError, Lines};
+use regrow_control::features::data_backup::Request;
+use regrow_control::reconcile::Command;
 use regrow_model::access::{Revoked, Seal, TOKENS, Token};
 use regrow_model::limits::{TOKEN_NOTE_BYTES_MAX, TOKEN_PREFIX_BYTES_MAX, TOKEN_PREFIXES_MAX, TOKENS_MAX};
 use regrow_model::{Name, Time};
@@ -23,6 +25,7 @@ const TRIES_MAX: usize = 8;
 const SECONDS_MAX: u64 = 10 * 365 * 24 * 3600;
 
 pub struct Tokens {
+    agent: Agent,
     store: Arc<dyn Store>,
     pub guard: Guard,
     journal: Journal,
@@ -36,8 +39,8 @@ pub struct TokenRecord {
 }
 
 impl Tokens {
-    pub(super) fn new(store: Arc<dyn Store>, guard: Guard, journal: Journal) -> Tokens {
-        Tokens { store, guard, journal }
+    pub(super) fn new(agent: Agent, guard: Guard, journal: Journal) -> Tokens {
+        Tokens { store: agent.store.clone(), agent, guard, journal }
     }
 
     pub async fn all(&self) -> Result<Vec<TokenRecord>, Error> {
@@ -155,7 +158,12 @@ impl Tokens {
 
     /// Revokes a token for good. `by`: the caller's name.
     pub(crate) async fn revoke(&self, id: Name, by: String) -> Result<TokenLine, AgentError> {
-        self.take_back(id, by).await
+        let line = self.take_back(id, by).await?;
+        // Otherwise the token would be valid in the newest backup for up to an hour.
+        if let Err(error) = self.agent.ask(Command::Backup(Box::new(Request::BackUpCluster))).await {
+            tracing::warn!("token/{} is revoked, but the next backup of the cluster must wait: {error}", line.id);
+        }
+        Ok(line)
     }
 
     /// Lines of the audit log.

@@ -57,6 +57,11 @@ pub fn start(context: Arc<Context>, git: Arc<dyn GitSource>) -> Feature {
             regrow_agent::Task::new("unused-variables", context.agent.clone(), tasks::variables::run)
                 .every(tasks::variables::PERIOD)
                 .on_leader(),
+            regrow_agent::Task::new("disk-reserve", context.clone(), tasks::disk_reserve::run)
+                .on_change(tasks::disk_reserve::GAP),
+            regrow_agent::Task::new("files-of-starts", context.agent.clone(), tasks::written::note_starts)
+                .every(tasks::written::PERIOD)
+                .on_change(tasks::written::GAP),
             regrow_agent::Task::new("deploys", (context, git), supervise).on_change(GAP),
         ],
         apis,

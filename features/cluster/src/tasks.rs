@@ -1,4 +1,4 @@
-//! Fetches the keys that this node needs and lacks from other nodes.
+//! Fetches the keys that this node needs and lacks from other nodes, and erases the master key of a removed node.
 
 use crate::client::agents;
 use crate::decide::holders;
@@ -9,11 +9,12 @@ use regrow_api::AgentError;
 use regrow_backoff::Backoff;
 use regrow_client::keys::{CA_KEY, Folder, authority_keys};
 use regrow_encryption::{Key, MasterKeySource};
+use regrow_sys::file::if_exists;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::Mutex;
 
-/// When this node was told to give up the authority's key.
+/// When this node was told to give up the cluster's keys.
 pub(crate) type Retired = Arc<Mutex<Option<Instant>>>;
 
 /// If its removal has not begun by then, the node fetches the key again.
@@ -24,9 +25,29 @@ const RETRY: Backoff = Backoff::secs(2, 60);
 pub(crate) fn all(agent: &Agent, retired: &Retired) -> [Task; 2] {
     let state = (agent.clone(), retired.clone());
     [
-        Task::new("shared-authority-key", state, |state, ticker| repeat(state, ticker, authority_key)).every(PERIOD),
-        Task::new("shared-master-key", agent.clone(), |agent, ticker| repeat(agent, ticker, master_key)).every(PERIOD),
+        Task::new("shared-authority-key", state.clone(), |state, ticker| repeat(state, ticker, authority_key))
+            .every(PERIOD),
+        Task::new("shared-master-key", state, |state, ticker| repeat(state, ticker, master_key)).every(PERIOD),
     ]
+}
+
+/// For an agent that ends. A node that has given up the authority's key knows that another node has all keys.
+pub(crate) async fn erase_master_key(agent: Agent, retired: Retired) {
+    let mut retired = retired.lock().await;
+    let masters = agent.master_keys();
+    let MasterKeySource::File(path) = masters.source() else { return };
+    if !agent.shares_keys || retired.is_none() || Folder::of(&agent.data).path(CA_KEY).exists() {
+        return;
+    }
+    *retired = Some(Instant::now());
+    match if_exists(std::fs::remove_file(path)) {
+        Ok(_) => tracing::info!("erased the master key, because this node is removed"),
+        Err(error) => tracing::warn!("cannot erase the master key in {}: {error}", path.display()),
+    }
+}
+
+fn is_retired(since: Option<Instant>) -> bool {
+    since.is_some_and(|since| since.elapsed() < RETIRED_FOR)
 }
 
 async fn repeat<S: Clone, F: Future<Output = Result<(), AgentError>>>(state: S, mut ticker: Ticker, fetch: fn(S) -> F) {
@@ -41,8 +62,7 @@ async fn repeat<S: Clone, F: Future<Output = Result<(), AgentError>>>(state: S, 
 
 async fn authority_key((agent, retired): (Agent, Retired)) -> Result<(), AgentError> {
     let folder = Folder::of(&agent.data);
-    let is_retired = |since: &Option<Instant>| since.is_some_and(|since| since.elapsed() < RETIRED_FOR);
-    if authority_keys::is_current(&folder) || is_retired(&*retired.lock().await) {
+    if authority_keys::is_current(&folder) || is_retired(*retired.lock().await) {
         return Ok(());
     }
     // After a change of `ca.pem`.
@@ -55,7 +75,7 @@ async fn authority_key((agent, retired): (Agent, Retired)) -> Result<(), AgentEr
     for (node, url) in agents::others(&agent).await? {
         let Ok(AuthorityKeys { keys }) = agents::post(&agent, &url, AUTHORITY_KEYS, &()).await else { continue };
         let retired = retired.lock().await;
-        if !is_retired(&retired) && authority_keys::install(&folder, &keys).map_err(refused)? {
+        if !is_retired(*retired) && authority_keys::install(&folder, &keys).map_err(refused)? {
             tracing::info!("got the authority's key from node {node}");
             return Ok(());
         }
@@ -64,9 +84,9 @@ async fn authority_key((agent, retired): (Agent, Retired)) -> Result<(), AgentEr
 }
 
 /// Fetches the key in use, and a newer one that another node has at the top of its file for a rotation.
-async fn master_key(agent: Agent) -> Result<(), AgentError> {
+async fn master_key((agent, retired): (Agent, Retired)) -> Result<(), AgentError> {
     let masters = agent.master_keys();
-    if !matches!(masters.source(), MasterKeySource::File(_)) {
+    if !matches!(masters.source(), MasterKeySource::File(_)) || is_retired(*retired.lock().await) {
         return Ok(());
     }
     let own: Vec<String> = masters.read().unwrap_or_default().iter().map(Key::id).collect();

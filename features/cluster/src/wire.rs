@@ -116,6 +116,8 @@ pub(crate) struct Hop {
 pub(crate) struct ClusterRestore {
     pub(crate) source: BackupSource,
     pub(crate) backup: ClusterSnapshot,
+    /// Those of the newest backup, if `backup` is an earlier one.
+    pub(crate) revoked_tokens: Vec<(String, regrow_model::access::Revoked)>,
     /// For a drill. With another name, it refuses the spec of the real cluster, and so the real target.
     pub(crate) new_name: Option<Name>,
 }

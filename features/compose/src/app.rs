@@ -30,6 +30,8 @@ pub struct App<'a> {
     pub overrides: Vec<&'a str>,
     /// The paths in its folder that have its data now.
     pub current_data: Vec<String>,
+    /// The paths in its containers that are volumes now.
+    pub current_volumes: Vec<String>,
     /// The paths of the files in its release.
     pub shipped: BTreeSet<String>,
     /// Its name as a copy: it runs beside another app from the same file, which has the fixed ports of the node.
@@ -49,6 +51,7 @@ pub(crate) fn complete(project: &Project<'_>, app: &App<'_>, spec: &mut Value) -
     for (name, service) in &project.services {
         let group = &mut spec["groups"][name];
         crate::app_mounts::adapt(project, app, service, group);
+        crate::databases::keep_data(project, app, name, group);
         let port = sites.get(name).map(|site| site.port);
         if let Some(port) = port {
             if let Some(ports) = service.get("ports").filter(|_| published(group).any(|other| other != port)) {

@@ -21,6 +21,10 @@ const COMMON: [&str; 14] = [
 ];
 
 const NUMBER_DIGITS_MAX: usize = 5;
+const SETTING_WORDS: [&str; 16] = [
+    "APP", "DIR", "DOMAIN", "ENV", "FILE", "HOST", "HOSTS", "LANG", "LEVEL", "MODE", "MODULE", "NAME", "PATH",
+    "REGION", "TZ", "VERSION",
+];
 const PASSWORD_WORDS: [&str; 4] = ["PASS", "SECRET", "TOKEN", "KEY"];
 
 /// Reads a file as Compose does, but refuses a line that may not be read as it was meant.
@@ -48,6 +52,12 @@ pub fn check_decrypted(text: &str) -> Result<(), String> {
 pub fn is_common(name: &str, value: &str) -> bool {
     let is_number = value.len() <= NUMBER_DIGITS_MAX && value.bytes().all(|byte| byte.is_ascii_digit());
     is_number && !is_password(name) || COMMON.iter().any(|word| value.eq_ignore_ascii_case(word))
+}
+
+/// Whether the name of a variable says that it hides nothing. An error of a build must be able to show its value.
+pub fn is_setting(name: &str) -> bool {
+    let last_word = name.rsplit('_').next().unwrap_or(name);
+    SETTING_WORDS.contains(&last_word) && !is_password(name) && !name.contains("HOOK")
 }
 
 /// Whether the name of a variable suggests a password.

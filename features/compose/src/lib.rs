@@ -14,6 +14,7 @@ mod app_tests;
 mod backups;
 mod command;
 mod copy;
+mod databases;
 mod document;
 mod domains;
 pub mod dotenv;

@@ -96,9 +96,18 @@ pub async fn traffic(client: &Client) -> Result<Option<Traffic>, Failure> {
 pub fn traffic_table(traffic: &Traffic) -> String {
     let row = |name: String, series: &Series| {
         let recent = series.recent(traffic.at);
-        vec![name, recent.requests.to_string(), recent.errors.to_string(), recent.latency(), series.active.to_string()]
+        let [median, slow, slowest] = [50, 95, 99].map(|percent| recent.latencies.percentile(percent));
+        vec![
+            name,
+            recent.requests.to_string(),
+            recent.errors.to_string(),
+            median,
+            slow,
+            slowest,
+            series.active.to_string(),
+        ]
     };
-    let mut rows = vec![["  ROUTE", "REQUESTS", "ERRORS", "LATENCY", "OPEN"].map(str::to_owned).to_vec()];
+    let mut rows = vec![["  ROUTE", "REQUESTS", "ERRORS", "P50", "P95", "P99", "OPEN"].map(str::to_owned).to_vec()];
     for (name, route) in &traffic.routes {
         rows.push(row(format!("  {name}"), &route.all));
         rows.extend(route.instances.iter().map(|(name, series)| row(format!("    {name}"), series)));

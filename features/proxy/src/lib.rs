@@ -32,6 +32,7 @@ mod tasks;
 mod wire;
 
 pub use decide::history::{HISTORY_MINUTES, History, HistoryRequest, Window};
+pub use decide::latency::Latencies;
 pub use decide::traffic::{Counts, RECENT_MINUTES, RouteTraffic, Series, Traffic};
 #[cfg(feature = "agent")]
 pub use start::start;

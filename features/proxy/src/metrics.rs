@@ -2,9 +2,12 @@
 
 use crate::{Proxy, Series};
 use regrow_control::features::route::issuers;
-use regrow_control::metrics::MetricKind::{Counter, Gauge};
+use regrow_control::metrics::MetricKind::{Counter, Gauge, Histogram};
 use regrow_control::metrics::Page;
 use std::sync::Arc;
+
+/// The default buckets of Prometheus' clients, and one for requests that nearly time out.
+const BOUNDS_MS: [u32; 12] = [5, 10, 25, 50, 100, 250, 500, 1_000, 2_500, 5_000, 10_000, 25_000];
 
 pub(crate) async fn page(proxy: Arc<Proxy>) -> Page {
     let mut page = Page::default();
@@ -28,9 +31,16 @@ pub(crate) async fn page(proxy: Arc<Proxy>) -> Page {
     let names = ["regrow_route_errors_total", "regrow_route_endpoint_errors_total"];
     add(names, Counter, "Requests with a status of 500 or above, or without an answer.", |it| it.total.errors as f64);
     let names = ["regrow_route_response_seconds_total", "regrow_route_endpoint_response_seconds_total"];
-    add(names, Counter, "Estimated sum of the times until responses began.", |it| it.total.response_ms as f64 / 1e3);
+    add(names, Counter, "Sum of the times until responses began.", |it| it.total.response_ms as f64 / 1e3);
     let names = ["regrow_route_open_requests", "regrow_route_endpoint_open_requests"];
     add(names, Gauge, "Requests and connections in progress.", |it| it.active as f64);
+    let mut metric = page.metric("regrow_route_latency_seconds", Histogram, "Times until responses began.");
+    for (name, route) in &routes {
+        let times = &route.all.total.latencies;
+        let bounds = BOUNDS_MS.map(|ms| f64::from(ms) / 1e3);
+        let buckets = Vec::from_iter(bounds.into_iter().zip(times.buckets(&BOUNDS_MS)));
+        metric.histogram(&[("route", name.as_str())], &buckets, times.count(), times.sum_ms() as f64 / 1e3);
+    }
 
     let certificates = proxy.agent.report(|it| {
         let records = issuers(&it.view).into_keys().filter_map(|domain| it.view.certificates.get_key_value(domain));

@@ -3,8 +3,10 @@
 mod fair_share;
 mod follow;
 mod journal;
+mod revocations;
 
 pub use journal::Journal;
+pub use revocations::{revoke_again, revoked_tokens};
 
 use crate::background::{Task, Tasks};
 use crate::config::Settings;
@@ -41,7 +43,7 @@ pub(super) async fn open(
     }
     let unavailable = |error: Error| Failure::failed(format!("cannot read the tokens in the store: {error}"));
     when_available(listeners, || record_first_token(settings, &*store)).await.map_err(unavailable)?;
-    let follower = when_available(listeners, || follow::Follower::begin(store.clone(), guard.clone()));
+    let follower = when_available(listeners, || follow::Follower::begin(store.clone(), guard.clone(), &settings.data));
     let follower = follower.await.map_err(unavailable)?;
     tasks.start(Task::new("tokens", Arc::new(Mutex::new(follower)), async |it, ticker| {
         it.lock().await.run(ticker).await

@@ -6,7 +6,7 @@ use super::{ImageFacts, Language, NEVER, SourceFiles, runtime_folder, sources};
 use crate::error::{Error, Result};
 use crate::tree::{self, Entry, Listing};
 use crate::{Scratch, program, say};
-use regrow_model::app::{LAUNCHER, TreeEntry};
+use regrow_model::app::{CopyFiles, LAUNCHER, TreeEntry};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
@@ -22,6 +22,8 @@ pub struct Slug<'a> {
     pub plan: Option<regrow_detect::BuildPlan>,
     /// For [`Slug::add_app`].
     pub local: LocalOptions,
+    /// It is for this copy of the app, so neither it nor its builds get the app's files with secrets.
+    pub copy: Option<CopyFiles>,
 }
 
 /// One file of a slug.
@@ -49,6 +51,7 @@ impl<'a> Slug<'a> {
             images: BTreeMap::new(),
             plan: None,
             local: LocalOptions::default(),
+            copy: None,
         }
     }
 
@@ -111,6 +114,13 @@ impl<'a> Slug<'a> {
         Ok(self.sources(&[])?.into_keys().collect())
     }
 
+    /// The app's files that stay out of its copy.
+    pub fn withheld_paths(&self) -> Result<Vec<PathBuf>> {
+        let mut listing = sources::list(self.folder, self.scratch.cache().root(), &[])?;
+        listing.retain(|path, entry| *entry != Entry::Folder && self.withholds(path));
+        Ok(listing.into_keys().collect())
+    }
+
     /// Adds a file that is not in the app's folder, or replaces one that is.
     pub fn add_text(&mut self, name: &str, text: &str, is_executable: bool) -> Result<()> {
         let folder = self.scratch.root().join("generated");
@@ -144,7 +154,13 @@ impl<'a> Slug<'a> {
     }
 
     pub(super) fn sources(&self, languages: &[Language]) -> Result<Listing> {
-        sources::list(self.folder, self.scratch.cache().root(), languages)
+        let mut listing = sources::list(self.folder, self.scratch.cache().root(), languages)?;
+        listing.retain(|path, _| !self.withholds(path));
+        Ok(listing)
+    }
+
+    fn withholds(&self, path: &Path) -> bool {
+        self.copy.as_ref().is_some_and(|copy| copy.withholds(&path.to_string_lossy()))
     }
 
     pub(super) fn add(&mut self, prefix: &str, root: &Path, listing: Listing) -> Result<()> {

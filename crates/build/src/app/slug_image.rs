@@ -16,6 +16,7 @@ use std::time::Duration;
 
 /// Images of an app that stay on the machine that builds them. The next build reuses their layers.
 const IMAGES_KEPT: usize = 3;
+const NPM_SETTINGS: &str = ".npmrc";
 /// Variables with these beginnings would act on the program `docker` itself.
 const OF_DOCKER: [&str; 6] = ["PATH", "HOME", "DOCKER_", "BUILDX_", "BUILDKIT_", "LD_"];
 
@@ -128,8 +129,7 @@ impl<'a> Slug<'a> {
     /// The files that a node needs to build an image. Those in `.dockerignore` stay on this machine.
     pub fn image_context(&self, source: &ImageSource) -> Result<Slug<'a>> {
         let own = docker_files(source)?;
-        let ignored = own[1..].iter().find_map(|file| regrow_text::read(&self.folder.join(file)).ok());
-        let ignored = dockerignore(&ignored.unwrap_or_default());
+        let ignored = self.ignored_by_docker(source)?;
         let is_ignored = |inside: &Path| ignored.matched(inside, false).is_ignore();
         let mut files = self.context_files(source)?;
         files.retain(|path, _| {
@@ -176,7 +176,29 @@ impl<'a> Slug<'a> {
         files.remove(Path::new(regrow_client::bundle::DEFAULT));
         let own = docker_files(source)?.into_iter().filter(|path| self.folder.join(path).is_file());
         files.extend(own.map(|path| (path.into(), Entry::File { is_executable: false })));
+        if files.contains_key(&Path::new(&source.folder).join(NPM_SETTINGS)) {
+            self.check_npm_token(source, &dockerfile)?;
+        }
         Ok(files)
+    }
+
+    /// Refuses a Dockerfile that would copy the token of a registry into its image.
+    fn check_npm_token(&self, source: &ImageSource, dockerfile: &Path) -> Result<()> {
+        let settings = regrow_text::read(&self.folder.join(&source.folder).join(NPM_SETTINGS)).unwrap_or_default();
+        let is_ignored = self.ignored_by_docker(source)?.matched(NPM_SETTINGS, false).is_ignore();
+        if is_ignored || !has_npm_token(&settings) || !last_stage_copies(&regrow_text::read(dockerfile)?, NPM_SETTINGS)
+        {
+            return Ok(());
+        }
+        Err(Error::Input(format!(
+            "the Dockerfile copies {NPM_SETTINGS} into the image, and anybody who has the image could read its token\n  \
+             add the line `{NPM_SETTINGS}` to .dockerignore; if the build needs the token, use `build.secrets`"
+        )))
+    }
+
+    fn ignored_by_docker(&self, source: &ImageSource) -> Result<Gitignore> {
+        let text = docker_files(source)?[1..].iter().find_map(|file| regrow_text::read(&self.folder.join(file)).ok());
+        Ok(dockerignore(&text.unwrap_or_default()))
     }
 
     fn add_record(&mut self, source: &ImageSource, image: &BuiltImage, facts: ImageFacts) -> Result<()> {
@@ -247,6 +269,26 @@ fn arguments_of<'a>(instruction: &'a str, dockerfile: &'a str) -> impl Iterator<
     lines.filter(|(first, _)| first.eq_ignore_ascii_case(instruction)).flat_map(|(_, rest)| rest.split_whitespace())
 }
 
+/// A value such as `${NPM_TOKEN}` is none.
+fn has_npm_token(settings: &str) -> bool {
+    let entries = settings.lines().filter(|line| !line.starts_with(['#', ';'])).filter_map(|line| line.split_once('='));
+    let is_login = |key: &str| ["_auth", "_authToken", "_password"].iter().any(|ending| key.trim().ends_with(ending));
+    entries.filter(|(key, _)| is_login(key)).any(|(_, value)| !value.trim().is_empty() && !value.contains("${"))
+}
+
+/// Whether a file at the top of the context is copied into the image itself, and not only into a stage before it.
+fn last_stage_copies(dockerfile: &str, name: &str) -> bool {
+    let is_stage = |line: &&str| arguments_of("FROM", line).next().is_some();
+    dockerfile.lines().rev().take_while(|line| !is_stage(line)).any(|line| {
+        let mut words = Vec::from_iter(arguments_of("COPY", line).chain(arguments_of("ADD", line)));
+        // The last one is the destination.
+        words.pop();
+        let is_source =
+            |word: &&str| ["", ".", name].contains(&word.trim_matches(['[', '"', ',']).trim_start_matches("./"));
+        !words.iter().any(|word| word.starts_with("--from")) && words.iter().any(is_source)
+    })
+}
+
 fn dockerfile_of(source: &ImageSource) -> Result<String> {
     source.dockerfile().ok_or_else(|| Error::Input("the Dockerfile is outside the app's folder".to_owned()))
 }
@@ -282,4 +324,22 @@ fn image_name(repository: &str, id: &str) -> String {
 
 fn volumes(config: &serde_json::Value) -> Vec<String> {
     config["Volumes"].as_object().into_iter().flatten().map(|(path, _)| path.clone()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_token_in_the_last_stage_is_in_the_image() {
+        assert!(has_npm_token("//registry.test/:_authToken=abc") && !has_npm_token("//registry.test/:_authToken=${T}"));
+        for (dockerfile, is_copied) in [
+            ("FROM a\nCOPY . .", true),
+            ("FROM a\ncopy --chown=node [\"package.json\", \".npmrc\", \"./\"]", true),
+            ("FROM a\nCOPY package.json .", false),
+            ("FROM a AS build\nCOPY . .\nFROM b\nCOPY --from=build . .", false),
+        ] {
+            assert_eq!(last_stage_copies(dockerfile, NPM_SETTINGS), is_copied, "{dockerfile}");
+        }
+    }
 }

@@ -2,11 +2,13 @@
 
 use super::{Language, NEVER};
 use crate::error::{Cannot, Error, Result};
+use crate::program;
 use crate::tree::{self, Entry, Listing};
 use regrow_model::limits::UPLOAD_FILES_MAX;
 use std::collections::BTreeSet;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::process::Command;
 
 /// These count beside those of git, and before them.
 const IGNORE_FILES: [&str; 2] = [".slugignore", ".regrowignore"];
@@ -75,7 +77,20 @@ pub(super) fn list(top: &Path, cache: &Path, languages: &[Language]) -> Result<L
             listing.extend(tree::list(top, path, &|_| false)?);
         }
     }
+    for path in if is_in_git { committed_access_rules(top) } else { Vec::new() } {
+        let folders = path.ancestors().skip(1).filter(|folder| !folder.is_empty());
+        listing.extend(folders.map(|folder| (folder.to_owned(), Entry::Folder)));
+        listing.extend(tree::list(top, &path, &|_| false)?);
+    }
     Ok(listing)
+}
+
+/// The committed `.htaccess` files that git's ignore files name. Without them, nothing would close their folders to visitors.
+fn committed_access_rules(top: &Path) -> Vec<PathBuf> {
+    let mut git = Command::new("git");
+    git.current_dir(top).args(["ls-files", "-z", "--cached", "--ignored", "--exclude-standard", ":(glob)**/.htaccess"]);
+    let listed = program::output(&mut git, "").unwrap_or_default();
+    listed.split_terminator('\0').map(PathBuf::from).filter(|path| top.join(path).is_file()).collect()
 }
 
 /// Refuses an app with too many files, before any of them is read.

@@ -1,7 +1,7 @@
 //! A spec replaces all settings of the cluster. One that leaves out a protection is more often a second file than a decision.
 
 use regrow_model::desired::Cluster;
-use regrow_model::spec::Spec;
+use regrow_model::spec::{Encrypt, Spec};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -20,6 +20,10 @@ pub enum Protection {
     OidcLogins,
     /// All targets of `logs`.
     LogShipping,
+    /// `store.backup`.
+    StoreBackups,
+    /// `store.encrypt: all`.
+    StoreEncryption,
 }
 
 /// The protections that a spec would end.
@@ -36,6 +40,8 @@ pub(super) fn dropped(cluster: &Cluster, spec: &Spec) -> Vec<Protection> {
         (Protection::LdapLogins, cluster.access.ldap.is_some(), spec.access.ldap.is_some()),
         (Protection::OidcLogins, cluster.access.oidc.is_some(), spec.access.oidc.is_some()),
         (Protection::LogShipping, !cluster.logs.is_empty(), !spec.logs.is_empty()),
+        (Protection::StoreBackups, cluster.store.backup.is_some(), spec.store.backup.is_some()),
+        (Protection::StoreEncryption, cluster.store.encrypt == Encrypt::All, spec.store.encrypt == Encrypt::All),
     ];
     all.into_iter().filter(|(_, had, has)| *had && !*has).map(|(protection, ..)| protection).collect()
 }
@@ -48,6 +54,8 @@ impl fmt::Display for Protection {
             Protection::LdapLogins => "the logins by LDAP (`access.ldap`)",
             Protection::OidcLogins => "the logins by OpenID Connect (`access.oidc`)",
             Protection::LogShipping => "the shipping of logs (`logs`)",
+            Protection::StoreBackups => "the backups of the store (`store.backup`)",
+            Protection::StoreEncryption => "the encryption of the whole store (`store.encrypt`)",
         })
     }
 }
@@ -85,6 +93,8 @@ mod tests {
         let why = apply("", false).expect_err("refused").to_string();
         assert!(why.contains("(`backups.to`), all notifications"), "{why}");
         apply(&format!("backups: {{to: /mnt/b}}, notify: {{alerts: {webhook}}}"), false).expect("other targets");
-        apply("", true).expect("confirmed");
+        apply("store: {backup: {every: 1h, to: /mnt/c}}", true).expect("confirmed");
+        let why = apply("", false).expect_err("refused").to_string();
+        assert!(why.contains("(`store.backup`)"), "{why}");
     }
 }

@@ -277,6 +277,7 @@ routes: {routes: {port: 81, service: services}}
         "replica",
         "app",
         "external",
+        "inherited_files",
         "sandbox",
         "firewall",
         "copies",

@@ -19,6 +19,9 @@ pub fn judge(view: &View, node: &Name, now: Time) -> Vec<Finding> {
         findings
             .push(Finding::problem(problem).with_fix("enlarge or repair the disk; `regrow data ls` shows the sizes"));
     }
+    if let Some(problem) = view.conditions.get(node).and_then(|condition| condition.disk_reserve.clone()) {
+        findings.push(Finding::problem(problem).with_fix("remove its files with `regrow shell`, or enlarge the disk"));
+    }
     if let Some(problem) = view.conditions.get(node).and_then(|condition| condition.address.clone()) {
         findings.push(Finding::problem(problem));
     }

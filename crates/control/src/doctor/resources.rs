@@ -45,6 +45,17 @@ pub struct Disk {
     pub is_read_only: bool,
 }
 
+/// The room that some files take.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct DiskUse {
+    /// Their blocks, in bytes.
+    pub bytes: u64,
+    /// Their inodes.
+    pub files: u64,
+    /// The part of `bytes` that is in `/tmp`, or deleted.
+    pub temporary_bytes: u64,
+}
+
 impl Capacity {
     fn is_low(self) -> bool {
         self.free < self.total / 10

@@ -55,8 +55,8 @@ pub fn problems(view: &View, node: &Name, now: Time) -> Vec<String> {
         .conditions
         .get(node)
         .into_iter()
-        .flat_map(|it| it.disk.iter().chain(&it.data_disks).chain(&it.certificate).chain(&it.address));
-    parts.cloned().chain(failing_starts(view, node, now)).collect()
+        .flat_map(|it| [&it.disk_reserve, &it.disk, &it.data_disks, &it.certificate, &it.address]);
+    parts.flatten().cloned().chain(failing_starts(view, node, now)).collect()
 }
 
 /// The groups that a node cannot start although they work elsewhere, for people.
@@ -87,6 +87,7 @@ pub fn examined(view: &View, node: &Name, subject: Subject, problem: Option<&str
     let (known, recovered) = match subject {
         Subject::Disk => (&mut next.disk, "its disk has room again"),
         Subject::DataDisks => (&mut next.data_disks, "the disks with the data of its instances have room again"),
+        Subject::DiskReserve => (&mut next.disk_reserve, "no app fills its disk any more"),
         Subject::Certificate => (&mut next.certificate, "its certificate is renewed"),
         Subject::Address => (&mut next.address, "the machine has the node's address again"),
     };

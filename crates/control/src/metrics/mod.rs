@@ -65,7 +65,7 @@ pub fn write(page: &mut Page, known: Known<'_>) {
     if known.leads {
         nodes(page, known);
         groups(page, known);
-        services(page, known.view);
+        services(page, known.view, known.now);
         store_members(page, known.view);
         data_backups::write(page, known.view);
         databases::write(page, known.view);
@@ -304,10 +304,10 @@ fn groups(page: &mut Page, known: Known<'_>) {
 }
 
 /// The services of the whole cluster.
-fn services(page: &mut Page, view: &View) {
+fn services(page: &mut Page, view: &View, now: Time) {
     let help = "Endpoints of a service that get traffic, on all nodes.";
     let mut metric = page.metric("regrow_service_endpoints_in_rotation", Gauge, help);
-    for service in crate::status::services(view) {
+    for service in crate::status::services(view, now) {
         metric.add(&[("service", service.name.as_str())], service.healthy as f64);
     }
 }

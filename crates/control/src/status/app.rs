@@ -83,7 +83,8 @@ impl Status {
         let is_deploying = app.status.state == Progress::Deploying;
         let is_failing = groups().any(|group| is_broken(group) || group.refused.is_some())
             || templates.any(|template| template.problem.is_some())
-            || has_route(RouteState::Failing);
+            || has_route(RouteState::Failing)
+            || app.names(Kind::Route).next().is_some() && self.proxies.iter().any(|proxy| proxy.problem.is_some());
         if is_failing || app.status.commit.is_none() && !is_deploying {
             Overall::Degraded
         } else if is_deploying || has_route(RouteState::Starting) || !groups().all(is_whole) {

@@ -290,7 +290,7 @@ pub struct Waiting {
 /// Makes the status of a view. That the store is unreachable is for the caller to add.
 pub fn status(view: &View, held: &[Held], now: Time) -> Status {
     let groups: Vec<GroupStatus> = groups(view, now);
-    let services = services(view);
+    let services = services(view, now);
     let templates = templates(view);
     let waiting: Vec<Waiting> = held
         .iter()

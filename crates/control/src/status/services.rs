@@ -83,13 +83,13 @@ impl From<Endpoint> for RegisteredStatus {
 }
 
 /// The services of the spec and the registered ones, by name.
-pub(crate) fn services(view: &View) -> Vec<ServiceStatus> {
+pub(crate) fn services(view: &View, now: Time) -> Vec<ServiceStatus> {
     let mut all = registered(view);
     for name in view.services.keys() {
         all.entry(name.clone()).or_default();
     }
     let status = |(name, registered)| {
-        let status = ServiceStatus { endpoints: endpoints(view, &name), name, healthy: 0, registered };
+        let status = ServiceStatus { endpoints: endpoints(view, &name, now), name, healthy: 0, registered };
         ServiceStatus { healthy: status.addresses().count(), ..status }
     };
     all.into_iter().map(status).collect()
@@ -105,20 +105,29 @@ pub(crate) fn registered(view: &View) -> BTreeMap<Name, Vec<RegisteredStatus>> {
     all
 }
 
-fn endpoints(view: &View, service: &Name) -> Vec<EndpointStatus> {
+/// When a service with a `primary` check was changed, if that check may still turn out to fail.
+fn recent_change_of_roles(view: &View, service: &Name, now: Time) -> Option<Time> {
+    let service = view.services.get(service)?;
+    let changed_at = service.cause.born();
+    (now < changed_at.after(service.spec.primary.as_ref()?.time_to_fail())).then_some(changed_at)
+}
+
+fn endpoints(view: &View, service: &Name, now: Time) -> Vec<EndpointStatus> {
+    let roles_changed_at = recent_change_of_roles(view, service, now);
     let all = view.endpoints.get(service).into_iter().flatten();
     let checks = view.services.get(service).into_iter().flat_map(|service| &service.spec.checks);
     let labels: Vec<String> = checks.filter(|check| !check.is_process()).map(|check| check.label()).collect();
     all.map(|(id, endpoint)| {
         let failing = endpoint.checks.iter().find(|(_, check)| !check.passing);
+        let lacks_result = labels.iter().any(|label| !endpoint.checks.contains_key(label));
+        let has_older_role = roles_changed_at.is_some_and(|at| endpoint.since < at);
         EndpointStatus {
             instance: id.clone(),
             address: format!("{}:{}", endpoint.address, endpoint.port),
             state: endpoint.state,
             since: endpoint.since,
             reason: failing.map(|(label, check)| format!("{label}: {}", check.output)),
-            unchecked: endpoint.state == EndpointState::Passing
-                && labels.iter().any(|it| !endpoint.checks.contains_key(it)),
+            unchecked: endpoint.state == EndpointState::Passing && (lacks_result || has_older_role),
         }
     })
     .collect()

@@ -18,7 +18,7 @@ function of_glob(glob) {
 }
 
 function decide(verdict) {
-    if (conditions > 0) return
+    if (conditions > 0 || is_for_other_methods) return
     if (files != "") by_name = by_name rule("$name", "~", files, "$verdict", verdict)
     else if (by_folder != "deny") by_folder = verdict
 }
@@ -43,7 +43,9 @@ function end_file(    inside) {
 FNR == 1 {
     end_file()
     folder = substr(FILENAME, 2, length(FILENAME) - length("..htaccess"))
-    conditions = has_rewrite_condition = 0
+    # The rules of a folder of data are beside it.
+    sub(/\/\.regrow-rules\//, "/", folder)
+    conditions = is_for_other_methods = has_rewrite_condition = 0
     files = by_folder = by_name = by_rewrite = by_redirect = ""
     sub(/^\357\273\277/, "")
 }
@@ -52,8 +54,12 @@ FNR == 1 {
     line = tolower($0)
 }
 
-line ~ /^<(limit|limitexcept|if|elseif|else)[ \t>]/ { conditions++ }
-line ~ /^<\/(limit|limitexcept|if|elseif|else)>/ { conditions-- }
+line ~ /^<(if|elseif|else)[ \t>]/ { conditions++ }
+line ~ /^<\/(if|elseif|else)>/ { conditions-- }
+# The rules for GET decide who can read a file.
+line ~ /^<limit[ \t]/ { is_for_other_methods = line !~ /[ \t]get[ \t>]/ }
+line ~ /^<limitexcept[ \t]/ { is_for_other_methods = line ~ /[ \t]get[ \t>]/ }
+line ~ /^<\/limit/ { is_for_other_methods = 0 }
 line ~ /^<\/files/ { files = "" }
 line ~ /^<files(match)?[ \t]/ {
     files = $0

@@ -22,6 +22,9 @@ denials=$(cd -- "$1" && find -L . -name .htaccess -type f -print0 2>/dev/null | 
 '$denials'
         if ($by_name) { set $by_folder $by_name; }
         if ($by_folder = deny) { return 404; }'
+# A file that a person has written can have a name like one from a bundler, and must not stay in caches for a year.
+immutable=no-cache
+if [ -e package.json ] && [ "$(realpath -- "$1")" != "$(pwd -P)" ]; then immutable='public, max-age=31536000, immutable'; fi
 case $ADDRESS in *:*) host="[$ADDRESS]" ;; *) host=$ADDRESS ;; esac
 
 cat >/run/nginx/nginx.conf <<END
@@ -50,8 +53,10 @@ $(for kind in client_body proxy fastcgi uwsgi scgi; do echo "    ${kind}_temp_pa
     map \$uri \$cache_control {
         default no-cache;
         "~^/(_astro|_next/static|_app/immutable)/" "public, max-age=31536000, immutable";
-        "~/assets/.*-(?=.*[A-Z0-9])[\\w-]{8}\\.(css|js)\$" "public, max-age=31536000, immutable";
-        "~\\.[0-9a-f]{8,}\\.(chunk\\.)?(css|js)\$" "public, max-age=31536000, immutable";
+        # A date is no hash.
+        "~[.-]20[0-9]{6}\\.(css|js)\$" no-cache;
+        "~/assets/[^/]*-(?=.*[A-Z0-9])[\\w-]{8}\\.(css|js)\$" "$immutable";
+        "~\\.[0-9a-f]{8,}\\.(chunk\\.)?(css|js)\$" "$immutable";
     }
     map \$http_x_forwarded_proto \$forwarded_https { https on; }
 

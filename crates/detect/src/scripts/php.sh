@@ -18,7 +18,7 @@ while [ ! -S /run/php/socket ] && kill -0 $php; do sleep 0.05; done
 # shellcheck disable=SC2016 # the variables are nginx's
 regrow-nginx "${1:-.}" '
         index index.php index.html;
-        location ~* (/composer\.(json|lock)|/auth\.json|\.(db|sqlite3?)(-\w+)?|\.(inc|ini|log|sql|phtml|env))$ { return 404; }
+        location ~* (/composer\.(json|lock)|/auth\.json|\.(db|sqlite3?)(-\w+)?|\.(inc|ini|log|sql(\.gz)?|phtml|env|bak|orig|dump|key|pem|ya?ml)|~)$ { return 404; }
         location ~* ^/vendor/.*\.php(/|$) { return 404; }
         location / {
             add_header Cache-Control $cache_control;

@@ -1,7 +1,7 @@
 //! The project that an app was uploaded from.
 
 use super::{AppSettings, CommitId};
-use crate::{Digest, Name};
+use crate::{Digest, Name, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -49,6 +49,9 @@ pub struct Repository {
     pub root: Option<CommitId>,
     /// The commit that is checked out.
     pub head: Option<CommitId>,
+    /// The time of that commit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub committed_at: Option<Time>,
     /// The app's folder in it, as `services/api/`; empty for the top one.
     pub prefix: String,
 }

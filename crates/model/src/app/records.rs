@@ -96,6 +96,24 @@ impl<'a> App<'a> {
         coming.into_iter().chain([self.current()]).flat_map(Release::trees).collect()
     }
 
+    /// Its rollout, while the nodes are to look for written files that the rollout would drop.
+    pub fn searched_rollout(self) -> Option<&'a Rollout> {
+        let rollout = self.state.rollout.as_ref().filter(|rollout| rollout.phase == Phase::CheckingOut)?;
+        let may_drop = self.state.may_drop.as_ref() == Some(&rollout.commit) || self.wanted.preview_of.is_some();
+        (!may_drop && self.state.current.is_some()).then_some(rollout)
+    }
+
+    /// The paths that a node has found for that rollout. `None`: it has not looked yet, or need not.
+    pub fn written_on(self, node: &Name) -> Option<&'a BTreeSet<String>> {
+        let search = self.checkout(node)?.search.as_ref()?;
+        (search.rollout == self.searched_rollout()?.cause).then_some(&search.paths)
+    }
+
+    /// Whether a rollout waits for the search of a node.
+    pub fn awaits_search_on(self, node: &Name) -> bool {
+        self.searched_rollout().is_some() && self.written_on(node).is_none()
+    }
+
     /// Whether the files of a tree are shipped between the nodes. Otherwise the store has them.
     pub fn is_shipped(self, tree: Digest) -> bool {
         let mut used =

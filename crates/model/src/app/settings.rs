@@ -25,6 +25,9 @@ pub struct AppSettings {
     pub skips_compose_override: bool,
     /// `None`: it has never had any.
     pub variables: Option<Variables>,
+    /// The names of those that a deployer has set, who may change only this app.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub deployers_variables: BTreeSet<String>,
     /// For each secret that a Compose file has brought along, the stored one with this release's value.
     pub secrets: BTreeMap<Name, Name>,
     /// The domains from `regrow domain add`.
@@ -94,9 +97,20 @@ pub struct SettingsChange {
     /// By their names in the app.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub databases: BTreeMap<Name, DatabaseChange>,
+    /// A new database may stay unused, because the app keeps its own variable for now.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub keeps_variable: bool,
+    /// Its author may change only this app.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_of_deployer: bool,
 }
 
 impl AppSettings {
+    /// Those of a new app.
+    pub fn first() -> AppSettings {
+        AppSettings { skips_compose_override: true, ..AppSettings::default() }
+    }
+
     /// The first settings of a preview of this app.
     pub fn for_preview(&self) -> AppSettings {
         AppSettings {

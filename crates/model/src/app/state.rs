@@ -33,6 +33,15 @@ pub struct DeployState {
     /// The commit that may do so, because a person has retried it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub confirmed: Option<CommitId>,
+    /// The last commit that was refused because it would drop written files, with the paths that its verdict names.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub would_drop: Option<(CommitId, BTreeSet<String>)>,
+    /// The commit that may drop all written files, until it is current.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub may_drop: Option<CommitId>,
+    /// The paths whose written files a person has given up, also for later releases.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub disposable: BTreeSet<String>,
     /// For an app from a folder, the project of its current release, or else of its last upload.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub project: Option<Project>,
@@ -130,6 +139,18 @@ pub struct Checkout {
     pub edited: BTreeSet<String>,
     /// The last [`DeployState::restores`] that the node has carried out.
     pub restores: u64,
+    /// The node's last search for files that the app has written.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub search: Option<FileSearch>,
+}
+
+/// The files on a node that an app has written outside its data, and that a rollout would drop.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FileSearch {
+    /// The cause of that rollout.
+    pub rollout: CauseId,
+    /// The first of their paths.
+    pub paths: BTreeSet<String>,
 }
 
 impl DeployState {

@@ -138,6 +138,11 @@ impl CheckKind<'_> {
 }
 
 impl Check {
+    /// By then a check that never passes has been found to fail.
+    pub fn time_to_fail(&self) -> std::time::Duration {
+        (self.interval.0 + self.timeout.0) * (self.fall + 1)
+    }
+
     /// A check of this kind, with every default.
     pub fn new(kind: CheckKind<'_>) -> Check {
         let mut check = Check {

@@ -116,6 +116,9 @@ pub struct Spec {
     /// The services, groups, volumes and networks outside this app that it uses, by their full names.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub external: Vec<String>,
+    /// In an entry of `copies`: the app's files with secrets that the copy gets too, such as `.env.production`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub inherited_files: Vec<String>,
     /// The app's processes run as a user of its own, and reach neither the agent nor other apps. Default: true.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sandbox: Option<bool>,

@@ -13,7 +13,7 @@ use std::sync::Mutex;
 pub const ATTRIBUTE: &str = "user.regrow.data";
 /// No file has this attribute.
 const PROBE: &str = "user.regrow.probe";
-const MARKER_BYTES_MAX: usize = 256;
+pub(super) const MARKER_BYTES_MAX: usize = 256;
 
 pub(super) fn read(path: &Path) -> Marking {
     let mut value = [0; MARKER_BYTES_MAX];

@@ -2,9 +2,11 @@
 
 mod create;
 mod inspect;
+mod linked_file;
 mod marker;
 mod ownership;
 
+pub use linked_file::LinkedFile;
 pub use marker::ATTRIBUTE as MARKER_ATTRIBUTE;
 
 use crate::blocking;
@@ -144,6 +146,9 @@ impl LocalData<'_> {
         let expected = expected.clone();
         blocking(move || {
             let owner = ownership::Owner::of(&check.workload)?;
+            if let Some(file) = LinkedFile::at(&location.name) {
+                file.collect_if_idle().map_err(|source| io_error(format!("cannot update its {location}"), &source))?;
+            }
             create::if_missing(&location, &check.workload, owner)?;
             let found = inspect::look(&storage, &location, &expected)?;
             if let BackingFiles::Path(path) = &storage {

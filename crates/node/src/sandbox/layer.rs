@@ -6,6 +6,7 @@
 //!              merged/    where the overlay is mounted
 //!              tmp/       /tmp and /var/tmp
 //!              home-ID/   the home folder of each user
+//!              start.json the files that the release has written before its first request; empty until then
 //! ```
 //!
 //! Source: the kernel's "Overlay Filesystem". All methods block.
@@ -44,6 +45,29 @@ impl Layer {
     /// The folder with the new and the changed files.
     pub fn files(&self) -> PathBuf {
         self.folder.join("files")
+    }
+
+    /// The home folders of its users.
+    pub fn homes(&self) -> Vec<PathBuf> {
+        let entries = fs::read_dir(&self.folder).into_iter().flatten().flatten();
+        let homes = entries.filter(|entry| entry.file_name().as_encoded_bytes().starts_with(b"home-"));
+        homes.map(|home| home.path()).collect()
+    }
+
+    /// The list of the files that its release has written before the first request.
+    pub fn start_list(&self) -> PathBuf {
+        self.folder.join("start.json")
+    }
+
+    /// Creates an empty [`Layer::start_list`], for a release that has not run yet.
+    pub fn await_start(&self) -> io::Result<()> {
+        DirBuilder::new().recursive(true).mode(0o700).create(&self.folder)?;
+        File::create(self.start_list()).map(drop)
+    }
+
+    /// The folder in which root may change [`Layer::files`] now.
+    pub(crate) fn changeable_files(&self) -> PathBuf {
+        if self.is_mounted() { self.merged() } else { self.files() }
     }
 
     /// Removes the layer. If it has files other than Python's caches, they become the folder `saved`.
@@ -112,7 +136,7 @@ impl Layer {
         self.folder.join("merged")
     }
 
-    pub(super) fn tmp(&self) -> PathBuf {
+    pub(crate) fn tmp(&self) -> PathBuf {
         self.folder.join("tmp")
     }
 

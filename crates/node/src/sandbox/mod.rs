@@ -27,7 +27,7 @@ pub use layer::Layer;
 pub use links::{LinkPolicy, PinnedPath};
 pub use share::build_memory_bytes;
 pub(crate) use trusted_path::trusted_path;
-pub use written::{WrittenFile, read_written};
+pub use written::{WrittenFile, read_written, read_written_except};
 
 use error::{SandboxError, cannot};
 use regrow_model::sandbox::Sandbox;

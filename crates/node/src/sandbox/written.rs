@@ -1,6 +1,7 @@
 //! Reads the files that a sandbox has written. A link that its user swaps in meanwhile never leads root to a file of the node.
 
 use crate::walk::{self, FolderEntry};
+use regrow_sys::file::if_exists;
 use rustix::fs::{FileType, Mode, OFlags, openat, readlinkat};
 use std::ffi::OsStr;
 use std::fs::File;
@@ -21,14 +22,24 @@ pub enum WrittenFile {
 }
 
 /// Calls `visit` with the path from `top` of all entries but sockets, pipes and an overlay's marks of removed files. Blocks.
-pub fn read_written(top: &Path, mut visit: impl FnMut(&Path, WrittenFile) -> io::Result<()>) -> io::Result<()> {
-    let walked = walk::below(top, |entry| {
-        if let Some(file) = open(entry)? {
-            visit(&entry.folder.join(OsStr::from_bytes(entry.name.to_bytes())), file)?;
+pub fn read_written(top: &Path, visit: impl FnMut(&Path, WrittenFile) -> io::Result<()>) -> io::Result<()> {
+    read_written_except(top, |_| false, visit)
+}
+
+/// The same without some paths, and without all that is below those.
+pub fn read_written_except(
+    top: &Path,
+    is_skipped: impl Fn(&Path) -> bool,
+    mut visit: impl FnMut(&Path, WrittenFile) -> io::Result<()>,
+) -> io::Result<()> {
+    let visit_entry = |entry: &FolderEntry<'_>| {
+        // A running program can remove it meanwhile.
+        if let Some(file) = if_exists(open(entry))?.flatten() {
+            visit(&entry.path(), file)?;
         }
         Ok(ControlFlow::Continue(()))
-    });
-    walked.map(drop)
+    };
+    walk::below_except(top, |entry| is_skipped(&entry.path()), visit_entry).map(drop)
 }
 
 fn open(entry: &FolderEntry<'_>) -> io::Result<Option<WrittenFile>> {

@@ -25,7 +25,7 @@ use regrow_control::access::{Access, Asked, Identity};
 use regrow_control::features::app::{Deploy, Operation, Request};
 use regrow_control::features::{data, network, route};
 use regrow_control::reconcile::Command;
-use regrow_model::app::{App, RemovedApp, owner};
+use regrow_model::app::{App, AppSettings, RemovedApp, owner};
 use regrow_model::format;
 use regrow_model::limits::RELEASES_KEPT;
 use regrow_model::spec::Engine;
@@ -240,8 +240,11 @@ pub fn running(view: &View, app: &Name, this_node: Name) -> AppDetails {
         Some(deploy) => origin(deploy),
         None => removed.map(origin_of_data).unwrap_or_default(),
     };
-    let stored =
-        deploy.map(Deploy::settings).or_else(|| removed.map(|removed| removed.settings.clone())).unwrap_or_default();
+    let stored = deploy
+        .map(Deploy::settings)
+        .or_else(|| removed.map(|removed| removed.settings.clone()))
+        .unwrap_or_else(AppSettings::first);
+    found.at = Some(now());
     found.settings.sandbox = stored.sandbox;
     found.settings.rootless_user = regrow_control::features::app::rootless_user(view).map(str::to_owned);
     found.settings.builds_locally = stored.builds_locally;

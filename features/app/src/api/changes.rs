@@ -73,6 +73,8 @@ async fn check<'a>(
         added_domains: asked.add_domains,
         removed_domains: asked.remove_domains,
         databases: asked.change_databases,
+        keeps_variable: asked.keep_variable,
+        is_of_deployer: deployer.is_limited(),
         ..SettingsChange::default()
     };
     let mut values = NewValues::new(&backend.agent, app);

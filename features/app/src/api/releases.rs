@@ -99,7 +99,14 @@ pub(super) async fn release(
     };
     let values = values.seal().await?;
     let folder = backend.deploys.folder_of_new(&app);
-    let upload = Upload { info, folder, settings: release.settings, project: release.project, values };
+    let upload = Upload {
+        info,
+        folder,
+        settings: release.settings,
+        project: release.project,
+        began_at: release.began_at,
+        values,
+    };
     let answer = backend.agent.command(by(&caller, Command::Upload(app.clone(), Box::new(upload)))).await?;
     backend.deploys.save_build_output(&app, &id, &release.build_output).await;
     Ok((Extension(answer.cause.clone()), Json(plan.queued(id, &answer))))
@@ -126,6 +133,7 @@ impl<'a> UploadRequest<'a> {
         for (variable, text) in &self.release.variables {
             change.variables.insert(variable.clone(), Some(values.variable(variable, text, &variables).await?));
         }
+        change.is_of_deployer = self.deployer.is_limited() && !change.variables.is_empty();
         let naming = naming(&inputs);
         for (secret, text) in &self.release.secrets {
             let stored = values.secret(naming.prefix.short(secret), text, in_use.get(&naming.secret(secret))).await?;

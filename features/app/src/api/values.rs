@@ -3,9 +3,10 @@
 use regrow_agent::Agent;
 use regrow_api::AgentError;
 use regrow_compose::dotenv;
+use regrow_control::features::app::DeployError;
 use regrow_model::app::{Variables, secret_of};
 use regrow_model::key::Record;
-use regrow_model::limits::SECRET_BYTES_MAX;
+use regrow_model::limits::{SECRET_BYTES_MAX, VARIABLES_BYTES_MAX};
 use regrow_model::secret::SealedValue;
 use regrow_model::spec::{EnvironmentSecret, EnvironmentValue};
 use regrow_model::{Name, View};
@@ -66,6 +67,9 @@ impl<'a> NewValues<'a> {
         }
         if self.plain.len() == VALUES_MAX {
             return Err(AgentError::Usage(format!("set at most {VALUES_MAX} values at a time")));
+        }
+        if self.plain.values().map(|value| value.expose().len()).sum::<usize>() + text.len() > VARIABLES_BYTES_MAX {
+            return Err(AgentError::Usage(DeployError::LargeVariables.to_string()));
         }
         let label = label.to_ascii_lowercase().replace(|c: char| !c.is_ascii_alphanumeric() && c != '-', "_");
         // Random, because a digest of a short value would reveal it.

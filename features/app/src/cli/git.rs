@@ -1,6 +1,7 @@
 //! Queries to the git repository that an app's folder is in. A missing git counts as no repository.
 
 use crate::decide::project::{History, remote_name};
+use regrow_model::Time;
 use regrow_model::app::{CommitId, Repository};
 use std::path::Path;
 use std::process::Command;
@@ -21,7 +22,16 @@ pub(super) fn repository(folder: &Path) -> Option<Repository> {
     }
     let commit = |words: &[&str]| CommitId::try_from(output(folder, words)?).ok();
     let root = commit(&["rev-list", "--max-parents=0", "--first-parent", "HEAD", "--"]).filter(|_| is_complete(folder));
-    Some(Repository { remote: remote(folder), root, head: commit(&["rev-parse", "HEAD"]), prefix })
+    let last = output(folder, &["log", "-1", "--no-show-signature", "--format=%H %ct"]).unwrap_or_default();
+    let (head, seconds) = last.split_once(' ').unwrap_or_default();
+    let committed_at = seconds.parse().ok().map(|seconds: u64| Time(seconds.saturating_mul(1_000)));
+    Some(Repository {
+        remote: remote(folder),
+        root,
+        head: CommitId::try_from(head.to_owned()).ok(),
+        committed_at,
+        prefix,
+    })
 }
 
 /// `commits`: ids or their first digits.
@@ -34,6 +44,12 @@ pub(super) fn history(folder: &Path, commits: &[&str]) -> History {
     } else {
         History::Unknown
     }
+}
+
+/// The committed files in a folder that `.gitignore` names.
+pub(super) fn committed_but_ignored(folder: &Path) -> Vec<String> {
+    let listed = output(folder, &["ls-files", "-z", "--cached", "--ignored", "--exclude-standard"]).unwrap_or_default();
+    listed.split_terminator('\0').map(str::to_owned).collect()
 }
 
 /// Whether the working tree has a folder, given from its top.

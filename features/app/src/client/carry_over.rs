@@ -88,7 +88,8 @@ pub(crate) fn carry_over(
     Ok(())
 }
 
-fn links_to_shared(folder: &DeployFolder<'_>, tree: Digest) -> Vec<String> {
+/// The paths of a tree that lead to its data.
+pub(super) fn links_to_shared(folder: &DeployFolder<'_>, tree: Digest) -> Vec<String> {
     let stamps = folder.stamps(tree).into_iter().flatten();
     let links = stamps.filter(|(_, known)| is_link(known));
     let paths = links.map(|(path, _)| path);

@@ -14,6 +14,7 @@ use super::folder_list::entries;
 use super::{FileError, cannot};
 use regrow_model::app::{Tree, TreeEntry};
 use regrow_model::{Digest, desired};
+use regrow_node::data::LinkedFile;
 use regrow_node::release::{DECRYPTED_MODE, Stamp, Stamps};
 use regrow_node::sandbox::{BuiltLayers, Layer, LinkPolicy};
 use regrow_node::{durable, owner};
@@ -182,11 +183,16 @@ impl DeployFolder<'_> {
 
     /// Makes a tree look to sandboxes as it was shipped.
     pub(crate) fn reset_layer(&self, id: Digest) -> io::Result<()> {
+        self.remove_layer(id)?;
+        Layer::over(&self.tree(id)).await_start()
+    }
+
+    fn remove_layer(&self, id: Digest) -> io::Result<()> {
         Layer::over(&self.tree(id)).remove(&self.saved(id).with_added_extension("sandbox"))
     }
 
     fn remove(&self, id: Digest) -> io::Result<()> {
-        self.reset_layer(id)?;
+        self.remove_layer(id)?;
         let saved = self.saved(id);
         if self.tree(id).exists() {
             rename(&self.tree(id), &saved)?;
@@ -316,6 +322,10 @@ fn give_to<'a>(owner: u32, top: &Path, entries: impl Iterator<Item = (&'a String
 /// Saves an edited file, and puts the original in its place. It keeps its inode if it can: a container may have mounted it.
 fn restore(original: &Path, edited: &Path, saved: &Path) -> io::Result<()> {
     let wanted = original.symlink_metadata()?;
+    // The app may have saved a file of its data in the place of the link.
+    if let Some(data) = fs::read_link(original).ok().as_deref().and_then(Path::to_str).and_then(LinkedFile::at) {
+        data.collect()?;
+    }
     let found = edited.symlink_metadata().ok();
     let is_plain = found.as_ref().is_some_and(|file| file.is_file() && file.nlink() == 1 && file.uid() == wanted.uid());
     let opened = (is_plain && wanted.is_file()).then(|| File::options().write(true).open(edited).ok());

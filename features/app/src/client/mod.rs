@@ -29,6 +29,8 @@ pub(crate) mod scan;
 pub(crate) mod sites;
 #[cfg(feature = "agent")]
 pub(crate) mod working_folders;
+#[cfg(feature = "agent")]
+pub(crate) mod written;
 
 #[cfg(feature = "agent")]
 pub use decrypt::decrypt;

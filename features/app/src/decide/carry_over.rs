@@ -35,7 +35,7 @@ pub(crate) enum CarryOver {
     MoveFolder,
     /// SQLite would go on writing its journal at the old place of a moved file. Source: sqlite.org/howtocorrupt.html.
     AskForCopy,
-    /// A copy would help only until the program saves again.
+    /// A database has replaced its link, and cannot be copied while it is in use.
     AskForFolder,
 }
 
@@ -44,7 +44,9 @@ pub(crate) fn decide(written: WrittenFiles) -> CarryOver {
         WrittenFiles::Folder { shared_has_files: true } => CarryOver::KeepShared,
         WrittenFiles::Folder { shared_has_files: false } => CarryOver::MoveFolder,
         WrittenFiles::File { original, copy: Some(copy), .. } if is_current(copy, original) => CarryOver::KeepShared,
-        WrittenFiles::File { was_link: true, .. } => CarryOver::AskForFolder,
+        WrittenFiles::File { was_link: true, original, .. } if original.has_journal => CarryOver::AskForFolder,
+        // The next start collects it.
+        WrittenFiles::File { was_link: true, .. } => CarryOver::KeepShared,
         WrittenFiles::File { is_copy_in_use: true, .. } => CarryOver::KeepShared,
         WrittenFiles::File { is_copy_in_use: false, .. } => CarryOver::AskForCopy,
     }

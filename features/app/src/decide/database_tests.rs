@@ -81,6 +81,9 @@ fn a_release_of_the_app_restarts_no_database() {
 fn a_variable_of_the_app_comes_first_and_the_status_says_so() {
     let mut shop = Shop::with_data(1);
     shop.push_web("command: [v1], environment: {DATABASE_URL: elsewhere}", "db: postgres");
+    assert!(shop.deploy().state.current.is_none(), "a new database that nothing uses is refused");
+    shop.push_web("command: [v1]", "db: postgres");
+    shop.push_web("command: [v1], environment: {DATABASE_URL: elsewhere}", "db: postgres");
     assert_eq!(shop.variables_of_web()["DATABASE_URL"], "elsewhere");
     assert!(shop.database().notes.iter().any(|note| note.contains("it has its own DATABASE_URL")));
     shop.push_web("command: [v1], environment: {DATABASE_URL: elsewhere, NEW: '${database.db}'}", "db: postgres");

@@ -89,7 +89,9 @@ pub enum SourceError {
 pub enum PathError {
     #[error("which is outside the spec's folder; use an absolute path")]
     Outside,
-    #[error("which is in the repository: the next commit would replace what is written there")]
+    #[error(
+        "which is in the repository: the next commit would replace what is written there; name it in .regrowignore, or name a folder inside it"
+    )]
     Committed,
     #[error("which needs a fixed folder outside the repository before the variable, as in data/${{SLOT}}")]
     NoFixedFolder,
@@ -110,9 +112,15 @@ pub enum Overlap {
     #[error("`{variable}` of group/{group} would lead to group/{server} of the app itself")]
     Address { variable: String, group: Name, server: Name },
     #[error(
-        "`{variable}` of {object} would lead to the same server as that of the app itself, so it needs a value for the copy"
+        "`{variable}` of {object} would lead to the same server as that of the app itself, so it needs a value for the copy, \
+         in a Compose file from `--env-file`"
     )]
     Outside { variable: String, object: Ref },
+    #[error(
+        "group/{group} would get the app's secret in {path}, so it needs an entry in `inherited_files`, or a file with the \
+         copy's name in its path"
+    )]
+    SecretFile { group: Name, path: String },
     #[error("the copy would call `{0}` as the app itself does, so it needs an `external` of its own")]
     External(Name),
 }

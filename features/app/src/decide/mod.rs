@@ -11,6 +11,8 @@ mod database_tests;
 #[cfg(test)]
 mod default_domain_tests;
 pub mod default_spec;
+#[cfg(feature = "agent")]
+pub(crate) mod disk_reserve;
 pub mod error;
 pub mod files;
 pub mod manifest;
@@ -39,6 +41,10 @@ pub(crate) mod tail;
 #[cfg(test)]
 mod tests;
 mod watch;
+#[cfg(feature = "agent")]
+pub(crate) mod written;
+#[cfg(test)]
+mod written_tests;
 
 pub use error::SourceError;
 pub use spec_cache::SpecCache;

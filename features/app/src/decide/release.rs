@@ -40,6 +40,10 @@ impl Build {
         database::follow_spec(*deploy, &mut release.settings.databases, &self.resolved.spec.databases)
             .and_then(|()| database::attach(*deploy, &mut release))
             .map_err(DeployError::from)?;
+        // A copy inherits its databases, and may well get another one.
+        if deploy.wanted.spec.copy.is_none() {
+            database::check_used(&release, &deploy.settings().databases).map_err(DeployError::from)?;
+        }
         check_size(&release)?;
         if let Some(allowed) = &self.preview_privileges {
             deploy.check_privileges(&release, allowed).map_err(ReleaseError::PrivilegedPreview)?;

@@ -5,7 +5,7 @@ use regrow_control::apply;
 use regrow_control::features::app::{settings, *};
 use regrow_control::world::{Fate, World, name};
 use regrow_model::app::App;
-use regrow_model::app::{Checkout, CommitFile, CommitFiles, CommitId, CommitInfo, Verdict};
+use regrow_model::app::{Checkout, CommitFile, CommitFiles, CommitId, CommitInfo, FileSearch, Verdict};
 use regrow_model::limits::{COMMITS_KEPT, RELEASES_KEPT};
 use regrow_model::{Digest, Name};
 use std::assert_matches;
@@ -17,6 +17,8 @@ pub(super) struct Shop {
     commits: BTreeMap<CommitId, CommitFiles>,
     /// Nodes that do not check anything out.
     slow: BTreeSet<Name>,
+    /// The paths with written files that each node finds.
+    pub(super) written: BTreeSet<String>,
 }
 
 /// Files by path. A text that begins with `->` is a link.
@@ -43,7 +45,8 @@ pub(super) fn spec(web: &str, api: &str) -> String {
 
 impl Shop {
     pub(super) fn new(settings: &str) -> Shop {
-        let mut shop = Shop { world: World::new(), commits: BTreeMap::new(), slow: BTreeSet::new() };
+        let mut shop =
+            Shop { world: World::new(), commits: BTreeMap::new(), slow: BTreeSet::new(), written: BTreeSet::new() };
         shop.world.broken.insert("broken".to_owned());
         shop.apply(settings, "").expect("applied");
         shop
@@ -119,7 +122,9 @@ impl Shop {
                 requests: BTreeMap::new(),
             });
         }
-        let checkout = Checkout { trees: self.deploy().needed_trees(), ..Checkout::default() };
+        let searched = self.deploy().searched_rollout();
+        let search = searched.map(|rollout| FileSearch { rollout: rollout.cause.clone(), paths: self.written.clone() });
+        let checkout = Checkout { trees: self.deploy().needed_trees(), search, ..Checkout::default() };
         for node in self.world.view.nodes.clone().into_keys() {
             if !self.slow.contains(&node) && self.deploy().checkout(&node) != Some(&checkout) {
                 self.ask(Request::CheckedOut(node, checkout.clone()));
@@ -369,7 +374,8 @@ fn the_state_stays_small() {
     assert_eq!(shop.deploy().state.commits.len(), 3);
 
     shop.ask(Request::Back(Some("00000004".to_owned())));
-    shop.pass(1);
+    // The nodes look for written files first.
+    shop.pass(2);
     assert_eq!(shop.serving(), "a1 a1 w4 w4");
     assert_eq!(shop.deploy().back_to(None).expect("a commit").commit.to_string(), "00000003");
     shop.ask(Request::Resume);

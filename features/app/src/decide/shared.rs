@@ -9,20 +9,26 @@ use super::files::prefixes;
 use regrow_model::app::{Tree, TreeEntry, join};
 use regrow_model::data::names_file;
 use regrow_model::desired;
-use regrow_model::spec::{Spec, Volume};
+use regrow_model::spec::{Provider, Spec, Volume};
 use std::collections::BTreeSet;
 
 /// Files that only make git keep an empty folder.
 const PLACEHOLDERS: [&str; 3] = [".gitkeep", ".keep", ".gitignore"];
+const ACCESS_RULES: &str = ".htaccess";
+/// Beside a folder of data, this has its `.htaccess` files, where `regrow-nginx` reads them.
+const RULES_FOLDER: &str = ".regrow-rules";
 
 struct Linker<'a> {
+    /// No container reads an `.htaccess` in its own place.
+    moves_access_rules: bool,
     wanted: &'a desired::Deploy,
     tree: &'a mut Tree,
     links: BTreeSet<String>,
 }
 
 pub(super) fn link(wanted: &desired::Deploy, spec: &mut Spec, tree: &mut Tree) -> Result<(), SourceError> {
-    let mut linker = Linker { wanted, tree, links: BTreeSet::new() };
+    let moves_access_rules = spec.groups.values().all(|group| group.provider == Provider::Process);
+    let mut linker = Linker { moves_access_rules, wanted, tree, links: BTreeSet::new() };
     for (name, template) in &mut spec.templates {
         let files = template.files.iter_mut().map(|file| &mut file.destination);
         let socket = template.reload.as_mut().and_then(|reload| reload.haproxy_socket.as_mut());
@@ -61,7 +67,12 @@ pub(super) fn link(wanted: &desired::Deploy, spec: &mut Spec, tree: &mut Tree) -
         // The app expects the folders that it has committed inside, such as `uploads/avatars`.
         let folders = placeholders.iter().filter_map(|path| Some(path.rsplit_once('/')?.0));
         tree.shared_folders.extend(folders.filter(|folder| folder.len() > link.len()).map(str::to_owned));
-        placeholders.iter().for_each(|path| _ = tree.entries.remove(path));
+        let parent = &link[..link.rfind('/').map_or(0, |slash| slash + 1)];
+        for path in &placeholders {
+            if let Some(rules) = tree.entries.remove(path).filter(|_| path.ends_with(ACCESS_RULES)) {
+                tree.entries.insert(format!("{parent}{RULES_FOLDER}/{}", &path[parent.len()..]), rules);
+            }
+        }
         tree.entries.insert(link.clone(), TreeEntry::Link(wanted.shared(&link)));
     }
     Ok(())
@@ -103,7 +114,10 @@ impl Linker<'_> {
     }
 
     fn is_committed(&self, path: &str) -> bool {
-        let is_placeholder = |path: &str| path.rsplit('/').next().is_some_and(|name| PLACEHOLDERS.contains(&name));
+        let is_placeholder = |path: &str| {
+            let name = path.rsplit('/').next().unwrap_or(path);
+            PLACEHOLDERS.contains(&name) || self.moves_access_rules && name == ACCESS_RULES
+        };
         path.is_empty() || self.tree.under(path).any(|(path, _)| !is_placeholder(path))
     }
 }

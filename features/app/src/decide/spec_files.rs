@@ -19,8 +19,9 @@ pub(super) fn take(
     tree: &mut Tree,
     read: ReadText<'_>,
 ) -> Result<Resolved, SourceError> {
-    let read = |name: &str| text(tree, name, read);
-    let source = |name: String| Ok(SourceFile { text: read(&name)?.replace("\r\n", "\n").replace('\r', "\n"), name });
+    let source = |name: String| {
+        Ok(SourceFile { text: text(tree, &name, read)?.replace("\r\n", "\n").replace('\r', "\n"), name })
+    };
     let specs: Vec<SourceFile> =
         names(&inputs.wanted.spec, tree)?.into_iter().map(source).collect::<Result<_, SourceError>>()?;
     let parsed = cache.parse(&specs, inputs.wanted.stage()).map_err(|errors| {
@@ -32,7 +33,7 @@ pub(super) fn take(
         // The spec decides from now on, also by dropping the key.
         inputs.settings.sandbox = SandboxChoice::default();
     }
-    inputs.settings.uses_socket_io = regrow_detect::uses_socket_io(|name| read(name).ok());
+    inputs.settings.uses_socket_io = regrow_detect::uses_socket_io(|name| text(tree, name, read).ok());
     // A copy that has dropped the app's routes must not get a plain one instead.
     let has_original_routes = parsed.original.as_ref().is_some_and(|original| !original.routes.is_empty());
     inputs.settings.has_had_route |= has_original_routes && inputs.default_domain.is_some();
@@ -42,7 +43,7 @@ pub(super) fn take(
         group.update.max_surge = 1;
     }
     if let Some(original) = &parsed.original {
-        copy::make(wanted, inputs.default_domain.as_ref(), original, &parsed.named_keys, &mut spec)?;
+        copy::make(wanted, inputs.default_domain.as_ref(), original, &parsed.named_keys, &mut spec, tree)?;
     }
     spec.routes.values_mut().for_each(|route| settings.complete_route(route));
     let resolver = Resolver::new(&spec, naming(inputs))?;
@@ -53,7 +54,7 @@ pub(super) fn take(
     let mut sources = BTreeMap::new();
     for (name, template) in &spec.templates {
         for source in template.source.iter().chain(template.files.iter().map(|file| &file.source)) {
-            let text = read(source).map_err(|why| why.of(&Ref::new(Kind::Template, name)))?;
+            let text = text(tree, source, read).map_err(|why| why.of(&Ref::new(Kind::Template, name)))?;
             resolver.check_template(&text)?;
             sources.insert(source.clone(), text);
         }
@@ -113,9 +114,10 @@ fn add_variables(deploy: &spec::Deploy, spec: &mut Spec) {
 
 /// The settings of the whole cluster stay out of git, so that no commit can disable logins, alerts or its own rollback.
 fn check_sections(cluster: Option<&Name>, source: Source, spec: &Spec) -> Result<(), SourceError> {
-    const DEPLOYED: [&str; 18] = [
+    const DEPLOYED: [&str; 19] = [
         "app",
         "external",
+        "inherited_files",
         "sandbox",
         "firewall",
         "build",

@@ -45,11 +45,6 @@ impl AppState<'_> {
         let mut warnings = Vec::new();
         for (name, group) in self.spec.groups.iter().filter(|(_, group)| !group.once) {
             warnings.extend(self.undeclared_volumes(name, group).map(|path| self.of_volume(path, name, group)));
-            let snapshots = group.data.iter().filter(|path| path.ends_with(".rdb") && !path.starts_with('/'));
-            warnings.extend(snapshots.map(|path| {
-                let finding = format!("Redis replaces {path} when it saves, so that file does not outlive a release");
-                [finding, "give Redis a `dir` of its own, and name that folder in `data`".to_owned()]
-            }));
         }
         if let Some((name, group)) = self.group_with_local_state() {
             let unkept = self.local.iter().filter(|state| !state.is_kept_by(group));
@@ -58,12 +53,24 @@ impl AppState<'_> {
         warnings
     }
 
+    /// A volume of an image that a written spec does not name, in a group that does not run yet. It would have no backup.
+    pub(crate) fn new_volume_without_backup(&self, is_running: impl Fn(&Name) -> bool) -> Option<[String; 2]> {
+        let is_new =
+            |(name, group): &(&Name, &Group)| self.source == SpecSource::Written && !group.once && !is_running(name);
+        self.spec.groups.iter().filter(is_new).find_map(|(name, group)| {
+            let path = self.undeclared_volumes(name, group).next()?;
+            let [finding, remedy] = self.of_volume(path, name, group);
+            Some([finding, format!("{remedy}; for a cache, `tmpfs: [{path}]`")])
+        })
+    }
+
     /// Whether the nodes keep data for it.
     pub(crate) fn has_data(&self) -> bool {
-        self.spec
-            .groups
-            .iter()
-            .any(|(name, group)| group.has_data() || self.undeclared_volumes(name, group).count() > 0)
+        self.spec.groups.values().any(Group::has_data)
+    }
+
+    fn has_storage(&self) -> bool {
+        self.has_data() || self.spec.groups.iter().any(|(name, group)| self.undeclared_volumes(name, group).count() > 0)
     }
 
     fn undeclared_volumes(&self, name: &Name, group: &Group) -> impl Iterator<Item = &String> {
@@ -79,7 +86,7 @@ impl AppState<'_> {
         let groups = self.spec.groups.iter().filter(|(_, group)| !group.once);
         let with_code = groups.filter(|(_, group)| group.provider == Provider::Process || group.has_own_image());
         let is_chosen =
-            |group: &Group| self.has_data() && (self.source != SpecSource::Derived || group.data.is_empty());
+            |group: &Group| self.has_storage() && (self.source != SpecSource::Derived || group.data.is_empty());
         let largest = with_code.max_by_key(|(_, group)| group.size).filter(|(_, group)| !is_chosen(group));
         largest.filter(|(_, group)| self.source == SpecSource::Derived || has_several(group))
     }
@@ -100,7 +107,7 @@ impl AppState<'_> {
             LocalState::Uploads(path) => (format!("the folder {path}"), path.as_str()),
         };
         let finding = format!(
-            "if the app writes to {subject}, each instance of group/{name} can have its own copy, and the next release loses the data"
+            "if the app writes to {subject}, each instance of group/{name} can have its own copy, and the next release is refused"
         );
         [finding, self.remedy(name, group, if group.provider == Provider::Process { path } else { "/FOLDER" })]
     }

@@ -1,6 +1,6 @@
 //! Keeps the trees of a deploy on this node, and reports the files in them that were edited.
 
-use super::images;
+use super::{images, written};
 use crate::client::FileError;
 use crate::client::carry_over::carry_over;
 use crate::client::pipe::blocking;
@@ -10,7 +10,7 @@ use crate::client::{DeployFolder, decrypt};
 use crate::context::{Context, Task};
 use regrow_control::features::app::{Deploy, Request};
 use regrow_model::Digest;
-use regrow_model::app::{BuiltImage, Checkout, Tree, TreeEntry};
+use regrow_model::app::{BuiltImage, Checkout, FileSearch, Tree, TreeEntry};
 use regrow_model::limits::TREE_BYTES_MAX;
 use regrow_node::sandbox::{BuiltLayers, Layer};
 use std::collections::{BTreeMap, BTreeSet};
@@ -42,7 +42,8 @@ pub(crate) async fn run(mut task: Task) -> Option<()> {
         let known = deploy.checkout(&snapshot.node);
         let wanted = (deploy.needed_trees(), deploy.state.restores);
         let has_result = known.is_some_and(|checkout| {
-            wanted.0.iter().all(|id| checkout.trees.contains(id) || checkout.errors.contains_key(id))
+            let has_tree = |id| checkout.trees.contains(id) || checkout.errors.contains_key(id);
+            !deploy.awaits_search_on(&snapshot.node) && wanted.0.iter().all(has_tree)
         });
         if has_result && done.as_ref() == Some(&wanted) && Instant::now() < due {
             continue;
@@ -190,7 +191,23 @@ async fn update(
             checkout.edited.extend(scan.edited.iter().take(EDITED_MAX).cloned());
         }
     }
+    checkout.search = known.and_then(|known| known.search.clone());
+    if let Some(rollout) = deploy.searched_rollout() {
+        let paths = written::search(context, deploy, rollout).await.unwrap_or_else(|error| {
+            refuse_coming_trees(deploy, &mut checkout, &format!("cannot look for written files: {error}"));
+            BTreeSet::new()
+        });
+        checkout.search = Some(FileSearch { rollout: rollout.cause.clone(), paths });
+    }
     Ok(checkout)
+}
+
+fn refuse_coming_trees(deploy: Deploy<'_>, checkout: &mut Checkout, why: &str) {
+    let running: BTreeSet<Digest> = deploy.current().trees().collect();
+    for id in &deploy.needed_trees() - &running {
+        checkout.trees.remove(&id);
+        checkout.errors.entry(id).or_insert_with(|| why.to_owned());
+    }
 }
 
 /// Gives the tree of a rollout the files that the current release has written at the paths of its data.

@@ -63,6 +63,9 @@ pub struct Diff {
 /// An app as it runs; empty before its first release.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct AppDetails {
+    /// The time of this response.
+    #[serde(default)]
+    pub at: Option<Time>,
     /// The name of its records, which the other routes take. It differs from the app's name after a rename.
     #[serde(default)]
     pub id: Option<Name>,
@@ -142,6 +145,9 @@ pub struct NewRelease {
     /// The project that it comes from.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub project: Option<Project>,
+    /// [`AppDetails::at`] before its build. It is refused if a later commit has been deployed since.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub began_at: Option<Time>,
     /// The tags of all images are looked up again.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub pull: bool,
@@ -193,6 +199,9 @@ pub struct NewChange {
     /// By the names of the databases in the app.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub change_databases: BTreeMap<Name, DatabaseChange>,
+    /// Add a database although the app's own `DATABASE_URL` or `REDIS_URL` hides it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub keep_variable: bool,
 }
 
 /// The effects that a [`NewChange`] would have.

@@ -16,6 +16,7 @@ use regrow_agent::{Agent, OWN_PROGRAM};
 use regrow_control::features::data_backup::cluster;
 use regrow_control::features::group::one_off::OneOff;
 use regrow_model::observed::WorldError;
+use regrow_node::data::LinkedFile;
 use regrow_node::{blocking, program};
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -32,6 +33,7 @@ pub(crate) async fn carry_out(agent: &Agent, order: Order) -> Result<Outcome, Or
     if !rustix::process::geteuid().is_root() {
         return Err(OrderError::NotRoot);
     }
+    collect_linked_files(&order).await?;
     let paths = data_paths(agent, &order).await?;
     match order {
         Order::Restic(access, operation) => operate(agent, &access, operation, paths).await,
@@ -154,6 +156,22 @@ async fn verify_dumps(
         }
         loaded => loaded.map(|()| Outcome::Done),
     }
+}
+
+/// An app can have saved a file of its data in the place of the link to it.
+async fn collect_linked_files(order: &Order) -> Result<(), OrderError> {
+    let is_replaced = match order {
+        Order::Restic(_, Operation::Take { .. }) => false,
+        Order::Replace { .. } => true,
+        _ => return Ok(()),
+    };
+    let locations = Vec::from_iter(order.locations().into_iter().cloned());
+    let collect = move |location: &String| {
+        let Some(file) = LinkedFile::at(location) else { return Ok(()) };
+        let collected = if is_replaced { file.collect_and_relink() } else { file.collect() };
+        collected.map_err(cannot("update", location))
+    };
+    rename(move || locations.iter().try_for_each(collect)).await.map(drop)
 }
 
 async fn data_paths(agent: &Agent, order: &Order) -> Result<DataPaths, OrderError> {

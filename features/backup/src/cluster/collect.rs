@@ -5,12 +5,14 @@ use crate::client::folder::{BackupFolder, Scratch, create_private};
 use crate::error::{OrderError, cannot};
 use crate::order::DataPaths;
 use regrow_agent::Agent;
+use regrow_agent::access::revoked_tokens;
 use regrow_client::keys::{CA, CA_KEY, CA_OLD_KEY, CRL, Folder};
 use regrow_client::snapshot_file;
 use regrow_control::features::data_backup::DataSource;
 use regrow_control::features::data_backup::recovery::ClusterSummary;
 use regrow_encryption::{MasterKeySource, MasterKeys};
 use regrow_model::Revision;
+use regrow_model::access::Revoked;
 use regrow_node::blocking;
 use regrow_sys::file::{PRIVATE, if_exists, replace};
 use std::fs;
@@ -34,6 +36,7 @@ impl ClusterFiles {
         create_private(&top.join(KEYS)).map_err(cannot("create", top.join(KEYS)))?;
         save_store(agent, &top.join(STORE), revision).await?;
         let summary = agent.report(|snapshot| ClusterSummary::of(&snapshot.view)).await?;
+        let revoked = revoked_tokens(&*agent.store).await.map_err(|error| OrderError::Agent(error.to_string()))?;
 
         let mut paths = DataPaths::from([(CLUSTER.to_owned(), top.join(CLUSTER))]);
         let uploads = agent.data.join(UPLOADS);
@@ -44,7 +47,7 @@ impl ClusterFiles {
         let masters = agent.master_keys();
         let written = blocking(move || {
             copy_master_keys(&masters, &top)?;
-            write_manifest(&keys, summary, &top)?;
+            write_manifest(&keys, summary, revoked, &top)?;
             copy_authority(&keys, &top)
         });
         written.await.map_err(|error| OrderError::Agent(error.text))??;
@@ -77,13 +80,19 @@ fn copy_master_keys(masters: &MasterKeys, top: &Path) -> Result<(), OrderError> 
     masters.read().and_then(|keys| copy.prepend(&keys, "from a backup")).map_err(cannot("copy", "the master key"))
 }
 
-fn write_manifest(keys: &Folder, cluster: ClusterSummary, top: &Path) -> Result<(), OrderError> {
+fn write_manifest(
+    keys: &Folder,
+    cluster: ClusterSummary,
+    revoked_tokens: Vec<(String, Revoked)>,
+    top: &Path,
+) -> Result<(), OrderError> {
     let authority = keys.read_if_there(CA).map_err(|failure| OrderError::Agent(failure.message))?;
     let manifest = ClusterManifest {
         version: env!("CARGO_PKG_VERSION").to_owned(),
         authority: authority.unwrap_or_default(),
         has_authority_key: keys.path(CA_KEY).exists(),
         cluster,
+        revoked_tokens,
     };
     let text = serde_json::to_vec(&manifest).expect("a manifest always serialises");
     replace(&top.join(MANIFEST), &text, PRIVATE).map_err(cannot("write", top.join(MANIFEST)))

@@ -1,6 +1,7 @@
 //! The files in a backup of the cluster. Later releases must read them.
 
 use regrow_control::features::data_backup::recovery::ClusterSummary;
+use regrow_model::access::Revoked;
 use serde::{Deserialize, Serialize};
 
 /// The folder with all but the releases.
@@ -34,4 +35,6 @@ pub struct ClusterManifest {
     pub has_authority_key: bool,
     /// The nodes and the data.
     pub cluster: ClusterSummary,
+    /// By their ids. They stay revoked when an earlier backup is restored.
+    pub revoked_tokens: Vec<(String, Revoked)>,
 }

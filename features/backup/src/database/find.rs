@@ -42,6 +42,13 @@ fn engine_of(folder: &Path) -> Option<DatabaseEngine> {
     if has("PG_VERSION") && has("postmaster.pid") {
         return Some(DatabaseEngine::Postgres);
     }
+    // MongoDB empties its lock file when it stops.
+    if has("WiredTiger") && folder.join("mongod.lock").symlink_metadata().is_ok_and(|lock| lock.len() > 0) {
+        return Some(DatabaseEngine::Mongodb);
+    }
+    if has("node.lock") && folder.join("_state").symlink_metadata().is_ok_and(|found| found.is_dir()) {
+        return Some(DatabaseEngine::Elasticsearch);
+    }
     // InnoDB deletes its temporary tablespace when it stops.
     (has("ibdata1") && has("ibtmp1")).then_some(DatabaseEngine::Mysql)
 }
@@ -70,6 +77,14 @@ mod tests {
         let expected = [folder(DatabaseEngine::Postgres, "18/docker"), folder(DatabaseEngine::Mysql, "mysql")];
         assert_eq!(databases(top.path()), expected);
         assert_eq!(databases(&top.path().join("mysql")), [folder(DatabaseEngine::Mysql, "")]);
+
+        let mongo = top.path().join("mongo");
+        fs::create_dir(&mongo)?;
+        fs::write(mongo.join("WiredTiger"), "")?;
+        for (lock, expected) in [("", None), ("1\n", Some(DatabaseEngine::Mongodb))] {
+            fs::write(mongo.join("mongod.lock"), lock)?;
+            assert_eq!(engine_of(&mongo), expected);
+        }
         Ok(())
     }
 }

@@ -29,13 +29,22 @@ struct Server {
     one_off: OneOff,
     container: Container,
     engine: DatabaseEngine,
+    /// The script's name for the engine.
+    kind: &'static str,
     /// Its data directory, as the container sees it.
     folder: PathBuf,
 }
 
 impl Server {
     /// The container that mounts the folder most closely. Another one can mount a folder above it for its own files.
+    ///
+    /// `None` also for a server that the script cannot dump.
     fn among(containers: &[OneOff], location: &str, database: &DatabaseFolder) -> Option<Server> {
+        let kind = match database.engine {
+            DatabaseEngine::Postgres => "postgres",
+            DatabaseEngine::Mysql => "mysql",
+            DatabaseEngine::Mongodb | DatabaseEngine::Elasticsearch => return None,
+        };
         let on_node = Path::new(location).join(&database.folder);
         let mut candidates = Vec::new();
         for one_off in containers {
@@ -47,6 +56,7 @@ impl Server {
                     one_off: one_off.clone(),
                     container: Container::clone(container),
                     engine: database.engine,
+                    kind,
                     folder,
                 };
                 candidates.push((below.components().count(), server));
@@ -57,11 +67,9 @@ impl Server {
 
     /// The words that run the script.
     fn script(&self, action: &str) -> Vec<String> {
-        let engine = match self.engine {
-            DatabaseEngine::Postgres => "postgres",
-            DatabaseEngine::Mysql => "mysql",
-        };
-        ["sh", "-c", SCRIPT, "regrow-backup", engine, action, &self.folder.to_string_lossy()].map(str::to_owned).into()
+        ["sh", "-c", SCRIPT, "regrow-backup", self.kind, action, &self.folder.to_string_lossy()]
+            .map(str::to_owned)
+            .into()
     }
 
     fn into_one_off(self) -> OneOff {

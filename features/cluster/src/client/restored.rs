@@ -4,7 +4,7 @@
 
 use super::local::{LocalMachine, RESTORING, cannot};
 use crate::wire::ClusterRestore;
-use regrow_agent::{issued, migration};
+use regrow_agent::{access, issued, migration};
 use regrow_backup::cluster::{ClusterSnapshot, KEYS, MASTER_KEY, STORE, UPLOADS};
 use regrow_client::exit::Failure;
 use regrow_client::keys::{self, Authority, CA, CA_KEY, CA_OLD_KEY, CRL, CertificateRequest, Folder};
@@ -20,6 +20,7 @@ use regrow_sys::file::{self, if_exists};
 use serde::{Deserialize, Serialize};
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 /// It names the backup that the data folder's store comes from. From then on, that store is not in use by anybody else.
 const ORIGIN: &str = "restored-from.json";
@@ -79,6 +80,10 @@ impl<'a> RestoredFiles<'a> {
         let generation = self.request.source.next_generation(&self.machine.data, &self.request.backup).await?;
         migration::migrate(&engine).await.map_err(failed)?;
         forget_machines(&engine, self.request, generation).await?;
+        let as_store: Arc<dyn Store> = Arc::new(engine.clone());
+        for (id, revoked) in &self.request.revoked_tokens {
+            access::revoke_again(&as_store, id, revoked).await.map_err(failed)?;
+        }
         self.create_keys(node)?;
         issued::retire_nodes(&engine, &self.machine.staging).await.map_err(Failure::failed)?;
         engine.close();

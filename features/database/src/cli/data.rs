@@ -85,7 +85,7 @@ pub(super) struct Import {
     /// For row-level security: the role that the app had on the other server, or `owner`. Repeat it for that role's groups
     #[arg(long, value_name = "ROLE")]
     old_role: Vec<String>,
-    /// Accept any certificate of the other Redis, as Heroku's needs it
+    /// Accept any certificate of the other server, as Heroku's needs it
     #[arg(long, requires = "from_env")]
     insecure: bool,
     #[command(flatten)]

@@ -4,9 +4,9 @@ use super::selected::SelectedDatabase;
 use super::{Consent, DatabaseChoice};
 use clap::Args;
 use regrow_app::cli::change_settings;
-use regrow_app::wire::{AppDetails, NewChange};
+use regrow_app::wire::NewChange;
 use regrow_client::connection::Client;
-use regrow_client::exit::{Code, Failure, say};
+use regrow_client::exit::{Failure, say};
 use regrow_control::features::app::DeployDetails;
 use regrow_model::Name;
 use regrow_model::database::DatabaseChange;
@@ -99,27 +99,14 @@ impl Add {
             return Err(Failure::usage(value));
         }
         let name = self.name.clone().unwrap_or_else(|| self.engine.default_name());
-        let mut change =
-            NewChange { change_databases: [(name, DatabaseChange::Declare(declared))].into(), ..NewChange::default() };
-        if !self.keep_variable && self.is_hidden_by_variable(client, app).await? {
-            let variable = self.engine.variable();
-            if !self.replace_variable {
-                let message = format!(
-                    "the app has its own {variable}, so it would not use the new database; nothing was changed\n  \
-                     add --replace-variable to switch now, or --keep-variable to import the data first"
-                );
-                return Err(Failure::new(Code::Refused, message));
-            }
-            change.variables.insert(variable.to_owned(), None);
-        }
+        let replaced = self.replace_variable.then(|| (self.engine.variable().to_owned(), None));
+        let change = NewChange {
+            change_databases: [(name, DatabaseChange::Declare(declared))].into(),
+            variables: replaced.into_iter().collect(),
+            keep_variable: self.keep_variable,
+            ..NewChange::default()
+        };
         change_settings(client, app, change, self.json).await
-    }
-
-    /// Only the first database of an engine gets the variable.
-    async fn is_hidden_by_variable(&self, client: &Client, app: &DeployDetails) -> Result<bool, Failure> {
-        let is_first = app.managed_databases.iter().all(|database| database.engine != self.engine);
-        let running: AppDetails = client.get(&format!("/api/apps/{}", app.status.name)).await?;
-        Ok(is_first && running.variables.contains(self.engine.variable()))
     }
 }
 

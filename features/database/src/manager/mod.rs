@@ -74,7 +74,7 @@ enum Verb {
         /// A role that the app had on the other server
         #[arg(long)]
         old_role: Vec<String>,
-        /// Accept any certificate of the other Redis
+        /// Accept any certificate of the other server
         #[arg(long)]
         insecure: bool,
     },
@@ -149,7 +149,7 @@ async fn of_postgres(manager: &Manager, settings: &Settings, verb: Verb) -> Resu
         Verb::Export { at: Some(at), arguments } => {
             postgres::restore::export(manager, settings, Time(at), &arguments).await
         }
-        Verb::Import { old_role, .. } => postgres::import::run(manager, settings, &old_role).await,
+        Verb::Import { old_role, insecure } => postgres::import::run(manager, settings, &old_role, insecure).await,
         Verb::Restore { at: Some(at), table } if !table.is_empty() => {
             postgres::tables::restore(manager, settings, Time(at), &table).await
         }

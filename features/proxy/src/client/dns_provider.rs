@@ -113,15 +113,34 @@ impl Zone {
         let name = self.spelling(domain);
         // A name server is read by queries, whose responses may have come from a wildcard. So the name gets all its records.
         let added = if self.provider == DnsProvider::Rfc2136 { change.remaining() } else { change.add.clone() };
-        for (kind, records) in by_type(&added) {
-            self.call(self.updater.add_to_rrset(name.as_str(), kind, self.ttl_seconds, records, self.name.as_str()))
-                .await?;
-        }
+        self.add(&name, &added).await?;
         self.confirm(domain, |addresses| change.add.is_subset(addresses)).await?;
         for (kind, records) in by_type(&change.remove) {
             self.call(self.updater.remove_from_rrset(name.as_str(), kind, records, self.name.as_str())).await?;
         }
         self.confirm(domain, |addresses| change.remove.is_disjoint(addresses)).await
+    }
+
+    async fn add(&self, name: &str, addresses: &BTreeSet<IpAddr>) -> Result<(), ProviderError> {
+        if self.provider == DnsProvider::Cloudflare {
+            return self.call(super::cloudflare::add(&self.token, &self.name, name, addresses, self.ttl_seconds)).await;
+        }
+        for (kind, records) in by_type(addresses) {
+            self.call(self.updater.add_to_rrset(name, kind, self.ttl_seconds, records, self.name.as_str())).await?;
+        }
+        Ok(())
+    }
+
+    /// Hetzner takes the TTL in a call of its own, which an interrupted change may not have reached.
+    pub(crate) async fn repair_ttl(&self, domain: &Domain, existing: &Existing) -> Result<(), ProviderError> {
+        if self.provider != DnsProvider::Hetzner {
+            return Ok(());
+        }
+        for (kind, records) in by_type(&existing.addresses) {
+            self.call(self.updater.set_rrset(domain.as_str(), kind, self.ttl_seconds, records, self.name.as_str()))
+                .await?;
+        }
+        Ok(())
     }
 
     /// A name server is read without the key. This finds a wrong one before a node fails, by removing a record that cannot exist.

@@ -52,7 +52,7 @@ impl Window {
         Time((self.first_minute + step as u64 * u64::from(self.step_minutes)) * MINUTE_MS)
     }
 
-    fn step_of(self, minute: u64) -> Option<usize> {
+    pub(crate) fn step_of(self, minute: u64) -> Option<usize> {
         let step = minute.checked_sub(self.first_minute)?.checked_div(self.step_minutes.into())?;
         (step < self.steps.into()).then_some(step as usize)
     }
@@ -64,13 +64,13 @@ impl History {
     }
 
     /// A minute outside the window is ignored.
-    pub(crate) fn count(&mut self, window: Window, minute: u64, counts: Counts) {
+    pub(crate) fn count(&mut self, window: Window, minute: u64, counts: &Counts) {
         if let Some(step) = window.step_of(minute) {
             self.steps[step] += counts;
         }
     }
 
     pub(crate) fn add(&mut self, other: History) {
-        self.steps.iter_mut().zip(other.steps).for_each(|(sum, counts)| *sum += counts);
+        self.steps.iter_mut().zip(other.steps).for_each(|(sum, counts)| *sum += &counts);
     }
 }

@@ -5,6 +5,7 @@ pub(crate) mod canary;
 pub(crate) mod config;
 pub(crate) mod failover;
 pub(crate) mod history;
+pub(crate) mod latency;
 pub(crate) mod old_workers;
 pub(crate) mod renewal;
 pub(crate) mod rotation;

@@ -1,6 +1,7 @@
 //! Requests, errors and latency of routes and their instances. HAProxy's own counters start again at each reload.
 
 use super::history::MINUTE_MS;
+use super::latency::{Latencies, TimedResponses};
 use super::rotation::endpoint_of;
 use super::stat::{Stat, Subject};
 use regrow_model::{Name, Time};
@@ -47,15 +48,18 @@ pub struct Series {
 }
 
 /// The figures of some requests.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "RequestCounts")]
 pub struct Counts {
     /// Requests, or connections of a TCP route.
     pub requests: u64,
     /// Those with a status of 500 or above, or without an answer.
     pub errors: u64,
-    /// The sum of the times until the responses began, estimated from HAProxy's moving mean.
+    /// The sum of the times until the responses of instances began.
     pub response_ms: u64,
+    /// Those times.
+    #[serde(default)]
+    pub latencies: Latencies,
 }
 
 /// Adds up the readings of one node.
@@ -65,24 +69,21 @@ pub(crate) struct Recorder {
     /// The worker of the last reading; `None`: there was none.
     worker: Option<u32>,
     counters: BTreeMap<(Name, Subject), (u64, u64)>,
+    timed: TimedResponses,
 }
 
 impl Counts {
-    /// The mean latency, for people.
-    pub fn latency(self) -> String {
-        match self.response_ms.checked_div(self.requests) {
-            None => "-".to_owned(),
-            Some(0) => "<1 ms".to_owned(),
-            Some(mean) => format!("{mean} ms"),
-        }
+    fn of(requests: u64, errors: u64, latencies: Latencies) -> Counts {
+        Counts { requests, errors, response_ms: latencies.sum_ms(), latencies }
     }
 }
 
-impl AddAssign for Counts {
-    fn add_assign(&mut self, other: Counts) {
+impl AddAssign<&Counts> for Counts {
+    fn add_assign(&mut self, other: &Counts) {
         self.requests += other.requests;
         self.errors += other.errors;
         self.response_ms += other.response_ms;
+        self.latencies += &other.latencies;
     }
 }
 
@@ -90,7 +91,7 @@ impl Series {
     /// The sum of the last [`RECENT_MINUTES`].
     pub fn recent(&self, now: Time) -> Counts {
         let mut sum = Counts::default();
-        self.last(RECENT_MINUTES, now).for_each(|counts| sum += counts);
+        self.last(RECENT_MINUTES, now).for_each(|counts| sum += &counts);
         sum
     }
 
@@ -101,18 +102,18 @@ impl Series {
 
     fn last(&self, minutes: u64, now: Time) -> impl Iterator<Item = Counts> {
         let end = now.0 / MINUTE_MS + 1;
-        (end.saturating_sub(minutes)..end).map(|minute| self.minutes.get(&minute).copied().unwrap_or_default())
+        (end.saturating_sub(minutes)..end).map(|minute| self.minutes.get(&minute).cloned().unwrap_or_default())
     }
 
     fn count(&mut self, counts: Counts, active: u64, now: Time) {
-        let minutes = (counts != Counts::default()).then_some((now.0 / MINUTE_MS, counts));
+        let minutes = (counts != Counts::default()).then(|| (now.0 / MINUTE_MS, counts.clone()));
         self.add(Series { active, total: counts, minutes: minutes.into_iter().collect() });
     }
 
     fn add(&mut self, other: Series) {
         self.active += other.active;
-        self.total += other.total;
-        other.minutes.into_iter().for_each(|(minute, counts)| *self.minutes.entry(minute).or_default() += counts);
+        self.total += &other.total;
+        other.minutes.into_iter().for_each(|(minute, counts)| *self.minutes.entry(minute).or_default() += &counts);
     }
 
     fn begin_reading(&mut self, kept_minutes: u64, now: Time) {
@@ -135,12 +136,21 @@ impl Recorder {
     /// Takes in a reading. The first one only sets the base, because the worker may have counted for days.
     ///
     /// Returns the new traffic of each route that has some.
-    pub(crate) fn record(&mut self, worker: u32, stats: &[Stat], now: Time) -> BTreeMap<Name, Counts> {
+    pub(crate) fn record(
+        &mut self,
+        worker: u32,
+        stats: &[Stat],
+        timed: TimedResponses,
+        now: Time,
+    ) -> BTreeMap<Name, Counts> {
         let mut added = BTreeMap::new();
         let (last_worker, before) = (self.worker.replace(worker), std::mem::take(&mut self.counters));
         self.forget_old(stats, now);
+        let mut by_route = BTreeMap::<Name, Latencies>::new();
+        let mut by_server = self.take_latencies(timed, last_worker.map(|last| last == worker));
+        by_server.iter().for_each(|((route, _), new)| *by_route.entry(route.clone()).or_default() += new);
         // The rows of a backend's servers come before its own.
-        let (mut counted_twice, mut response_ms) = ((Counts::default(), 0), 0);
+        let mut counted_twice = (Counts::default(), 0);
         for (name, stat) in of_routes(stats) {
             let (key, counters) = ((name.clone(), stat.of.clone()), (stat.requests, stat.errors));
             let (requests, errors) = match last_worker {
@@ -151,29 +161,42 @@ impl Recorder {
             };
             self.counters.insert(key, counters);
             let (requests, errors) = (stat.requests - requests, stat.errors.saturating_sub(errors));
-            let new = Counts { requests, errors, response_ms: requests * stat.response_ms };
             let route = self.traffic.routes.entry(name.clone()).or_default();
             match &stat.of {
                 Subject::WaitingRoom | Subject::Once | Subject::Buffer => {
-                    counted_twice.0 += new;
+                    counted_twice.0 += &Counts::of(requests, errors, Latencies::default());
                     counted_twice.1 += stat.active;
                 }
-                Subject::Server(name) => {
-                    response_ms += new.response_ms;
-                    route.instances.entry(endpoint_of(name).to_owned()).or_default().count(new, stat.active, now);
+                Subject::Server(server) => {
+                    let latencies = by_server.remove(&(name.clone(), server.clone())).unwrap_or_default();
+                    let series = route.instances.entry(endpoint_of(server).to_owned()).or_default();
+                    series.count(Counts::of(requests, errors, latencies), stat.active, now);
                 }
                 Subject::Backend => {
-                    let ((twice, waiting), response_ms) =
-                        (std::mem::take(&mut counted_twice), std::mem::take(&mut response_ms));
-                    let (requests, errors) =
-                        (requests.saturating_sub(twice.requests), errors.saturating_sub(twice.errors));
-                    let counts = Counts { requests, errors, response_ms };
-                    route.all.count(counts, stat.active.saturating_sub(waiting), now);
+                    let (twice, waiting) = std::mem::take(&mut counted_twice);
+                    let counts = Counts::of(
+                        requests.saturating_sub(twice.requests),
+                        errors.saturating_sub(twice.errors),
+                        by_route.remove(name).unwrap_or_default(),
+                    );
+                    route.all.count(counts.clone(), stat.active.saturating_sub(waiting), now);
                     added.extend((counts != Counts::default()).then(|| (name.clone(), counts)));
                 }
             }
         }
         added
+    }
+
+    /// The responses of each server since the last reading, if there was one.
+    fn take_latencies(
+        &mut self,
+        timed: TimedResponses,
+        is_same_worker: Option<bool>,
+    ) -> BTreeMap<(Name, String), Latencies> {
+        let before = std::mem::replace(&mut self.timed, timed);
+        let Some(is_same_worker) = is_same_worker else { return BTreeMap::new() };
+        let base = |server| if is_same_worker { before.get(server) } else { None };
+        self.timed.iter().map(|(server, after)| (server.clone(), Latencies::between(base(server), after))).collect()
     }
 
     fn forget_old(&mut self, stats: &[Stat], now: Time) {

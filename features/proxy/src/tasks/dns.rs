@@ -150,6 +150,12 @@ impl Attempt<'_> {
         }
         let zone = Zone::of(self.agent, settings, root, self.domain).await?;
         let mut existing = zone.read(self.domain).await?;
+        // A long TTL must not keep a lost node in DNS.
+        if self.record.is_changing
+            && let Err(error) = zone.repair_ttl(self.domain, &existing).await
+        {
+            tracing::warn!("cannot set the TTL of {}: {error}", self.domain);
+        }
         if existing == Existing::default() && self.record.owned.is_empty() {
             // A record of its own would take the name away from the server that a wildcard points to.
             existing = zone.read_wildcard_of(self.domain).await?;

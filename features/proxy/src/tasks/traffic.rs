@@ -54,12 +54,13 @@ impl Proxy {
         let Some(sockets) = self.sockets.borrow().clone() else { return Ok(()) };
         let mut recorder = self.traffic.lock().await;
         let (worker, stats) = (sockets.worker().await?.pid, sockets.stats(None).await?);
+        let timed = sockets.timed_responses().await?;
         // Otherwise a reload came in between.
         if sockets.worker().await?.pid == worker {
-            let added = recorder.record(worker, &stats, now());
+            let added = recorder.record(worker, &stats, timed, now());
             // The lock also keeps two writers out of one slot.
             let write = move |files: HistoryFiles| {
-                added.into_iter().try_for_each(|(route, counts)| files.add(&route, counts, now()))
+                added.into_iter().try_for_each(|(route, counts)| files.add(&route, &counts, now()))
             };
             self.with_history(write).await.map_err(|error| error.to_string())?;
         }

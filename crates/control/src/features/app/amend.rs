@@ -26,6 +26,9 @@ impl<'a> Deploy<'a> {
         domains::remove(&mut release, &change.removed_domains);
         domains::add(&mut release)?;
         database::attach(*self, &mut release).map_err(DeployError::from)?;
+        if !change.keeps_variable {
+            database::check_used(&release, &current.settings.databases).map_err(DeployError::from)?;
+        }
         check_size(&release)?;
         Ok(release)
     }
@@ -61,16 +64,34 @@ impl<'a> Deploy<'a> {
     pub fn restored(self, earlier: &'a Release) -> Cow<'a, Release> {
         let release = self.with_todays_domains(earlier);
         let today = &self.current().settings.databases;
-        if release.settings.databases == *today {
+        if today.is_empty() {
             return release;
         }
         let mut restored = database::detach(&release).into_owned();
         // One that was removed since returns, because that release needs it.
         restored.settings.databases.extend(today.clone());
+        self.forget_replaced_urls(&mut restored);
+        if restored == *database::detach(&release) {
+            return release;
+        }
         match database::attach(*self, &mut restored) {
             Ok(()) => Cow::Owned(restored),
             // That release has a group of the same name.
             Err(_) => release,
+        }
+    }
+
+    /// The app must not return to the server that it had before its database, and split its writes.
+    fn forget_replaced_urls(self, earlier: &mut Release) {
+        let today = self.current();
+        let of_databases = today.settings.databases.values().filter_map(|database| database.variable.as_ref());
+        let in_use = BTreeSet::from_iter(of_databases.filter(|variable| !today.variables().contains_key(*variable)));
+        let old = earlier.variables();
+        let mut new = old.clone();
+        new.retain(|variable, _| !in_use.contains(variable));
+        if new != old {
+            variables::replace(earlier, &old, &new, &variables::databases(earlier));
+            earlier.settings.variables = Some(new);
         }
     }
 

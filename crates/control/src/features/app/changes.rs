@@ -81,6 +81,7 @@ impl Deploy<'_> {
         self.check_callers(release)?;
         self.check_sharing(release)?;
         self.check_variables(release)?;
+        self.check_size_of_variables(release)?;
         self.check_volumes(release)?;
         self.check_splits(release)?;
         self.check_user_ids(release)?;

@@ -5,7 +5,7 @@ use crate::features::network::NetworkError;
 use crate::features::route::RouteError;
 use crate::features::secret::SecretError;
 use regrow_model::app::{CommitId, Verdict};
-use regrow_model::limits::{RELEASE_BYTES_MAX, RELEASES_KEPT};
+use regrow_model::limits::{RELEASE_BYTES_MAX, RELEASES_KEPT, VARIABLES_BYTES_MAX};
 use regrow_model::{Domain, Name, Ref};
 
 /// Why a request is refused. It is the caller's fault, and nothing was changed.
@@ -83,6 +83,10 @@ pub enum DeployError {
         "the app {other} has the user id {id} too, because ids follow from names; choose another name for this app or its `user`"
     )]
     ForeignUserId { id: u32, other: Name },
+    #[error("the app's variables would have more than {} KiB together, so no program could start; put large values into files", VARIABLES_BYTES_MAX >> 10)]
+    LargeVariables,
+    #[error("another deploy has brought the newer commit {0} meanwhile; to replace that, run the command again")]
+    Overtaken(CommitId),
     #[error("the first release of {0} is under way; try again when it has ended")]
     FirstRelease(Name),
     #[error("too many releases of {0} are waiting; try again when they have ended")]

@@ -14,6 +14,7 @@ use regrow_model::desired::Goal;
 use regrow_model::observed::{EndpointState, Stage};
 use regrow_model::plan::Rule;
 use regrow_model::primary::{ELECTION_TIME, PrimaryState};
+use regrow_model::spec::Check;
 use regrow_model::{Definition, Digest, Kind, Name, Ref, Revision, Time, View, observed};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -95,7 +96,10 @@ pub(super) fn of_rollout(deploy: Deploy<'_>, rollout: &Rollout, release: &Releas
     };
     let grace = if groups == Health::Healthy { Duration::ZERO } else { TEMPLATE_GRACE };
     let templates = names(Kind::Template).map(|name| of_template(view, name, grace, now));
-    let services = names(Kind::Service).map(|name| of_service(view, name, since, now));
+    let is_narrowed = matches!(rollout.phase, Phase::Applied { .. }) && !deploy.narrowed_firewall(release).is_empty();
+    let watched = release.objects.keys().filter(|object| is_narrowed && object.kind == Kind::Service);
+    let services = names(Kind::Service).chain(watched.map(|object| &object.name));
+    let services = services.map(|name| of_service(view, name, since, now));
     match (groups, worst(templates.chain(services).chain([of_routes(view, &names(Kind::Route).collect())]))) {
         // The others mostly wait for the groups.
         (groups @ Health::Waiting(_), Health::Waiting(_)) => groups,
@@ -103,22 +107,26 @@ pub(super) fn of_rollout(deploy: Deploy<'_>, rollout: &Rollout, release: &Releas
     }
 }
 
-/// How long a release must stay healthy. A changed check of running instances needs the time to fail.
+/// How long a release must stay healthy. A changed check of running instances needs the time to fail. So do all checks when
+/// the firewall allows less, which it does only after the last old instance has stopped.
 pub(super) fn watch_time(deploy: Deploy<'_>, release: &Release) -> Duration {
     let touched = deploy.touched(release);
-    let changed = touched.iter().filter(|object| deploy.current().objects.contains_key(object));
-    let checks = changed.flat_map(|object| match release.objects.get(object).map(|new| &new.definition) {
-        Some(Definition::Service(service)) => service.all_checks().collect(),
+    let is_narrowed = !deploy.narrowed_firewall(release).is_empty();
+    let is_changed = |object| touched.contains(object) && deploy.current().objects.contains_key(object);
+    let watched = release.objects.iter().filter(|(object, _)| is_narrowed || is_changed(*object));
+    let checks = watched.flat_map(|(_, new)| match &new.definition {
+        Definition::Service(service) => service.all_checks().collect(),
         _ => Vec::new(),
     });
-    let times = checks.map(|check| (check.interval.0 + check.timeout.0).saturating_mul(check.fall + 1));
+    let times = checks.map(Check::time_to_fail);
     let is_unchecked = |object| match release.objects.get(object).map(|new| &new.definition) {
         Some(Definition::Group { spec, .. }) => {
             spec.size > 0 && spec.service.as_ref().is_none_or(|service| !has_checks(deploy.view, service))
         }
         _ => false,
     };
-    let unchecked = (!deploy.wanted.source.is_git() && touched.iter().any(is_unchecked)).then_some(UNCHECKED_WATCH);
+    let unchecked =
+        (is_narrowed || !deploy.wanted.source.is_git() && touched.iter().any(is_unchecked)).then_some(UNCHECKED_WATCH);
     times.chain(unchecked).fold(deploy.wanted.spec.healthy_for.0, Duration::max).min(deploy.wanted.spec.timeout.0)
 }
 
@@ -167,7 +175,13 @@ fn of_checkouts(deploy: Deploy<'_>, trees: &BTreeSet<Digest>, waited: Duration) 
         },
     };
     let needs_files = |node: &&Name| !deploy.view.is_worker(node) || deploy.is_needed_on(node);
-    worst(active_nodes(deploy.view).filter(needs_files).flat_map(|node| trees.iter().map(|tree| of_tree(node, tree))))
+    let of_node = |node: &Name| match worst(trees.iter().map(|tree| of_tree(node, tree))) {
+        Health::Healthy if deploy.awaits_search_on(node) => {
+            Health::Waiting(format!("node/{node} has not looked for the app's written files yet"))
+        }
+        health => health,
+    };
+    worst(active_nodes(deploy.view).filter(needs_files).map(of_node))
 }
 
 /// A worker without an instance of the app is asked for the new files only when it gets one, after the other nodes.

@@ -57,7 +57,7 @@ impl Deploy<'_> {
         }
         let parent = self.wanted.preview_of.as_ref().and_then(|parent| App::of(self.view, parent));
         let running_parent = parent.filter(|parent| parent.state.current.is_some());
-        running_parent.map(|parent| parent.current().settings.for_preview()).unwrap_or_default()
+        running_parent.map(|parent| parent.current().settings.for_preview()).unwrap_or_else(AppSettings::first)
     }
 
     /// The variables that the app runs with, or that its first release will get. It needs the whole view.
@@ -131,6 +131,13 @@ fn change_settings(settings: &mut AppSettings, change: &SettingsChange) {
     }
     if !change.variables.is_empty() {
         settings.variables = Some(change.applied_to(settings.variables.take().unwrap_or_default()));
+    }
+    for (name, value) in &change.variables {
+        if change.is_of_deployer && value.is_some() {
+            settings.deployers_variables.insert(name.clone());
+        } else {
+            settings.deployers_variables.remove(name);
+        }
     }
     if !change.secrets.is_empty() {
         settings.secrets = change.secrets.clone();

@@ -17,6 +17,7 @@ mod changes;
 mod commands;
 mod deploy;
 pub mod domains;
+mod doubt;
 mod drift;
 mod edit;
 pub(crate) mod error;
@@ -41,6 +42,7 @@ mod status;
 mod step;
 mod upload;
 pub mod variables;
+mod written;
 
 pub use amend::{check_size, groups_without};
 pub use deploy::Deploy;

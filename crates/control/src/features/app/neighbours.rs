@@ -6,7 +6,9 @@ use crate::apply::applied::Applied;
 use crate::features::data::DataRisk;
 use crate::features::group::data_locations;
 use regrow_model::app::Release;
+use regrow_model::app::secret_of;
 use regrow_model::key::{Change, Record};
+use regrow_model::limits::VARIABLES_BYTES_MAX;
 use regrow_model::sandbox::user_id;
 use regrow_model::spec::LinkVariable;
 use regrow_model::{Definition, InstanceId, Kind, Name, Ref, desired};
@@ -29,6 +31,19 @@ impl Deploy<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Refuses variables with which Linux would start no program. Source: execve(2), "Limits on size of arguments".
+    pub(super) fn check_size_of_variables(self, release: &Release) -> Result<(), DeployError> {
+        let stored_bytes = |name: &Name| {
+            let sealed = self.view.secrets.get(name).and_then(|stored| stored.versions.values().next_back());
+            sealed.map_or(0, |value| value.sealed.len() / 4 * 3)
+        };
+        let bytes =
+            |release: &Release| release.variables().values().filter_map(secret_of).map(stored_bytes).sum::<usize>();
+        // A release that makes them smaller is always welcome.
+        let is_too_large = bytes(release) > VARIABLES_BYTES_MAX.max(bytes(self.current()));
+        if is_too_large { Err(DeployError::LargeVariables) } else { Ok(()) }
     }
 
     /// Refuses a new volume whose full name another app has derived too: `api-data` of the app `shop`, and `data` of the

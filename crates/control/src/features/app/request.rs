@@ -4,7 +4,7 @@ use super::deploy::Deploy;
 use super::edit::{Edit, shortened};
 use super::error::{DeployError, Reason};
 use super::history::{Fetched, next_to_build};
-use super::{history, nodes, previews, rollout, upload};
+use super::{history, nodes, previews, rollout, upload, written};
 use crate::features::canary::{self, CanaryError};
 use regrow_model::app::App;
 use regrow_model::app::{Checkout, CommitId, Release, SiteRequest, Source, Verdict};
@@ -99,7 +99,10 @@ impl Request {
                 check_data(deploy, digits.as_deref(), now)?;
                 back(&mut edit, digits.as_deref())?;
             }
-            Request::BackOrphaningData(digits) => back(&mut edit, digits.as_deref())?,
+            Request::BackOrphaningData(digits) => {
+                back(&mut edit, digits.as_deref())?;
+                edit.state.may_drop = edit.state.back.as_ref().map(|target| target.commit.clone());
+            }
             Request::Retry => retry(&mut edit)?,
             Request::Canaries(request) => decide(&mut edit, request)?,
             Request::Fetched { settings, .. }
@@ -182,6 +185,7 @@ fn retry(edit: &mut Edit<'_>) -> Result<(), DeployError> {
     let head = deploy.failed_head().or(rebuilt).ok_or_else(|| DeployError::NotFailed(deploy.name.clone()))?;
     edit.state.failed = None;
     edit.state.confirmed = edit.state.unconfirmed.take();
+    written::confirm(edit);
     history::queue(edit, &head.info);
     edit.event(EventKind::DeployAsked, &format!("a retry of {} was requested", edit.deploy.title(&head.info.id)));
     Ok(())

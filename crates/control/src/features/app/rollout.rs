@@ -1,16 +1,15 @@
 //! The way of one commit: check out, run its commands, apply, watch, and keep or roll back.
 
 use super::deploy::Deploy;
+use super::doubt::{self, Doubt};
 use super::edit::Edit;
 use super::health::{self, Health};
-use super::{changes, commands, sizes};
+use super::{changes, commands, sizes, written};
 use crate::apply::difference::Difference;
 use crate::features::canary::CanaryStatus;
-use crate::features::database;
 use regrow_model::app::{
-    App, Checkout, CommitId, Current, Phase, Release, ReleaseObject, Rollout, SiteRequest, Source, Verdict,
+    App, Checkout, CommitId, Current, Phase, Release, ReleaseObject, Rollout, SiteRequest, Verdict,
 };
-use regrow_model::database::DatabaseOrigin;
 use regrow_model::duration::Span;
 use regrow_model::event::EventKind;
 use regrow_model::key::{Change, Record};
@@ -53,48 +52,17 @@ pub(super) fn built(edit: &mut Edit<'_>, commit: &CommitId, release: &Release, r
         );
         return edit.set_verdict(commit, Verdict::Refused, &reason);
     }
-    let is_confirmed = deploy.state.confirmed.as_ref() == Some(commit);
-    if !is_confirmed && let Err(risks) = deploy.keeps_data(release, edit.now) {
+    if deploy.state.confirmed.as_ref() != Some(commit)
+        && let Some(Doubt { effect, details }) = doubt::of(deploy, release, edit.now)
+    {
         edit.state.unconfirmed = Some(commit.clone());
-        let name = deploy.name;
-        let reason = format!("it would orphan data; if that is intended, run `regrow deploy retry {name}`{risks}");
-        return edit.set_verdict(commit, Verdict::Refused, &reason);
-    }
-    if !is_confirmed && let Some(database) = dropped_database(deploy, release) {
-        edit.state.unconfirmed = Some(commit.clone());
-        let name = deploy.name;
         let reason =
-            format!("it would stop the database {database}; if that is intended, run `regrow deploy retry {name}`");
-        return edit.set_verdict(commit, Verdict::Refused, &reason);
-    }
-    // More often a file in the wrong folder than the end of an app.
-    let has_groups = |release: &Release| own_groups(release).next().is_some();
-    let goes_on = match deploy.wanted.source {
-        Source::Git => has_groups(release),
-        // Another app can be in a folder of the same name.
-        Source::Upload => own_groups(release).any(|object| deploy.owns(object)),
-    };
-    if has_groups(deploy.current()) && !goes_on && deploy.state.confirmed.as_ref() != Some(commit) {
-        edit.state.unconfirmed = Some(commit.clone());
-        let name = deploy.name;
-        let reason = format!("it would remove all groups; if that is intended, run `regrow deploy retry {name}`");
+            format!("it would {effect}; if that is intended, run `regrow deploy retry {}`{details}", deploy.name);
         return edit.set_verdict(commit, Verdict::Refused, &reason);
     }
     let id = edit.store(release);
     start(edit, commit, id, requests.clone());
     reset_checkouts(edit, Some(release));
-}
-
-/// One that the spec no longer has. `regrow db rm` has asked already, and the data of a preview is not kept.
-fn dropped_database<'a>(deploy: Deploy<'a>, release: &Release) -> Option<&'a Name> {
-    let of_spec = deploy.current().settings.databases.iter().filter(|(_, known)| known.origin == DatabaseOrigin::Spec);
-    let dropped = of_spec.map(|(name, _)| name).find(|name| !release.settings.databases.contains_key(*name));
-    dropped.filter(|_| deploy.wanted.preview_of.is_none())
-}
-
-/// The groups of a release's spec, also those of machines.
-fn own_groups(release: &Release) -> impl Iterator<Item = &Ref> {
-    release.objects.keys().filter(|object| object.kind == Kind::Group && !database::is_part(release, object))
 }
 
 pub(super) fn start_return(edit: &mut Edit<'_>, earlier: &Current) {
@@ -152,6 +120,11 @@ pub(super) fn advance(edit: &mut Edit<'_>, rollout: &Rollout) {
     };
     // Some failures count only after a while.
     edit.is_due(now.after(Duration::from_secs(1)));
+    if health == Health::Healthy
+        && let Some(why) = written::refusal(edit, rollout)
+    {
+        return abort(edit, rollout, Verdict::Refused, &why);
+    }
     match (&rollout.phase, health) {
         (Phase::CheckingOut | Phase::Releasing { .. }, Health::Healthy) if let Err(why) = deploy.check(release) => {
             abort(edit, rollout, Verdict::Refused, &why.to_string());
@@ -245,6 +218,7 @@ pub(super) fn abort(edit: &mut Edit<'_>, rollout: &Rollout, verdict: Verdict, re
 pub(super) fn withdraw(edit: &mut Edit<'_>, why: &str, earlier: Current) {
     let Some(Current { commit, .. }) = &edit.deploy.state.current else { return };
     edit.set_verdict(commit, Verdict::RolledBack, why);
+    edit.state.may_drop = Some(earlier.commit.clone());
     edit.state.back = Some(earlier);
 }
 
@@ -308,6 +282,8 @@ fn make_current(edit: &mut Edit<'_>, commit: &CommitId, release: Digest) {
     edit.state.current = Some(Current { commit: commit.clone(), release });
     edit.state.failed = None;
     edit.state.first_settings = None;
+    edit.state.would_drop = None;
+    edit.state.may_drop = None;
     if let Some((_, project)) = edit.state.next_project.take_if(|(upload, _)| upload == commit) {
         edit.state.project = Some(project);
     }

@@ -7,7 +7,7 @@ use super::history::{self, Fetched};
 use super::settings;
 use crate::apply::OrderError;
 use crate::features::{data, secret};
-use regrow_model::app::{App, CommitInfo, DeployState, Project, Source};
+use regrow_model::app::{App, CommitId, CommitInfo, DeployState, Project, Source};
 use regrow_model::event::EventKind;
 use regrow_model::key::{Change, Record};
 use regrow_model::secret::SealedValue;
@@ -27,6 +27,8 @@ pub struct Upload {
     pub settings: UploadSettings,
     /// The project that it comes from, if the client says so.
     pub project: Option<Project>,
+    /// When its command began, by the clock of an agent.
+    pub began_at: Option<Time>,
     /// The new secrets that its change of settings names.
     pub values: BTreeMap<Name, SealedValue>,
 }
@@ -97,6 +99,9 @@ impl Upload {
     pub fn work_out(&self, view: &View, name: &Name, cause: &CauseId, now: Time) -> Result<Recorded, OrderError> {
         regrow_model::format::require_current(view)?;
         Deploy::for_upload(view, name, &self.folder, &self.settings, cause, |deploy| {
+            if let Some(newer) = self.overtaken_by(deploy) {
+                return Err(DeployError::Overtaken(newer.clone()).into());
+            }
             let mut edit = Edit::new(deploy, cause.clone(), now);
             if view.deploys.get(name).is_none_or(|old| **old != *deploy.wanted) {
                 edit.recorded
@@ -123,6 +128,19 @@ impl Upload {
             edit.event(EventKind::DeployAsked, &format!("{} was uploaded", deploy.title(&self.info.id)));
             Ok(edit.finish())
         })?
+    }
+
+    /// The later commit that another upload has brought since this one began. Its build was only quicker.
+    fn overtaken_by<'a>(&self, deploy: Deploy<'a>) -> Option<&'a CommitId> {
+        let state = deploy.state;
+        let (upload, project) = match &state.next_project {
+            Some((upload, project)) => (upload, project),
+            None => (state.head.as_ref()?, state.project.as_ref()?),
+        };
+        let other = state.commit(upload).filter(|commit| !commit.verdict.is_bad() && commit.info.upload.is_some())?;
+        let repository = project.repository.as_ref()?;
+        let is_later = repository.committed_at? > self.project.as_ref()?.repository.as_ref()?.committed_at?;
+        if is_later && other.at > self.began_at? { repository.head.as_ref() } else { None }
     }
 }
 

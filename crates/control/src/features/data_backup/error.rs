@@ -36,6 +36,10 @@ pub enum BackupError {
     NoReleaseFiles(String),
     #[error("{copy} is no deployed copy of {original}: deploy one first, with `regrow deploy --as NAME`")]
     NoCopy { copy: Name, original: Name },
+    #[error(
+        "{0} would not be restored, so replication would undo this restore: `--at TIME` takes a backup of each instance"
+    )]
+    ReplicaLeftOut(InstanceId),
     #[error("the cluster is paused")]
     Paused,
     #[error("a deploy of {0} is running")]

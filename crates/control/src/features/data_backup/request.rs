@@ -21,6 +21,8 @@ pub enum Request {
     KeyShown,
     /// A user wants this step at once.
     Run(BackupStep, Selection),
+    /// A change that a restore must not lack, such as the end of a token, is in no backup of the cluster yet.
+    BackUpCluster,
     /// These instances stop for the backup of a slot.
     Stop(InstanceId, BTreeSet<InstanceId>),
     /// They may start again.
@@ -52,6 +54,7 @@ impl Request {
                 Ok(put_all(key.map(|key| Record::RecoveryKey(RecoveryKey { was_shown: true, ..(**key).clone() }))))
             }
             Request::Run(step, selection) => run(view, *step, selection),
+            Request::BackUpCluster => Ok(put_all(cluster::request(view, BackupStep::Take))),
             Request::Stop(slot, instances) => stop::for_backup(view, slot, instances, cause, now),
             Request::Resume(slot) => Ok(stop::resume(view, slot)),
             Request::Expire(snapshot) => Ok(put_all([snapshot.expire(view)])),

@@ -585,17 +585,16 @@ fn the_archive_of_a_database_is_restored_after_a_stop_but_not_after_a_drain() {
 }
 
 #[test]
-fn a_restore_of_replicated_data_warns_and_is_not_advised_beside_a_primary() {
+fn a_restore_of_replicated_data_takes_all_copies_and_is_not_advised_beside_a_primary() {
     let groups = "db: {command: [v1], size: 2, data: [tables], check: /up, primary: /primary}";
     let mut world = running(2, "backups: {}", groups);
     world.primaries.insert(id("db-0"));
     world.pass(MINUTE);
     hours(&mut world, 1, 10);
     let one = RestoreRequest { backup: BackupChoice::Id(backups(&world)[0].backup.id.clone()), ..of_group("db") };
-    for (request, expected) in [(one, "replication can undo"), (of_group("db"), "that becomes its primary")] {
-        let warnings = restore::plan(&world.view, &request).expect("a plan").warnings;
-        assert!(warnings.concat().contains(expected), "{warnings:?}");
-    }
+    assert!(matches!(restore::plan(&world.view, &one), Err(BackupError::ReplicaLeftOut(_))));
+    let warnings = restore::plan(&world.view, &of_group("db")).expect("a plan").warnings;
+    assert!(warnings.concat().contains("that becomes its primary"), "{warnings:?}");
 
     world.lose(home(&world, "db-1").as_str());
     assert_eq!(super::restore_hint(&world.view, &id("db-1")), None);

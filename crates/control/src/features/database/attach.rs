@@ -34,6 +34,21 @@ pub fn attach(app: App<'_>, release: &mut Release) -> Result<(), DatabaseError> 
     Ok(())
 }
 
+/// Refuses a new database that nothing in its release would use, because the app has a value for its variable.
+pub fn check_used(release: &Release, known: &Databases) -> Result<(), DatabaseError> {
+    let own = release.all().filter(|(object, _)| !objects::is_part(release, object));
+    let mut definitions = Vec::from_iter(own.map(|(_, released)| released.definition.clone()));
+    let values = Vec::from_iter(definitions.iter_mut().flat_map(texts));
+    for (_, database) in release.settings.databases.iter().filter(|(name, _)| !known.contains_key(*name)) {
+        let Some(variable) = &database.variable else { continue };
+        let is_used = values.iter().any(|text| text.contains(&database.url()));
+        if !is_used && release.own_groups().any(|(_, group)| group.environment.contains_key(variable)) {
+            return Err(DatabaseError::Hidden { variable: variable.clone(), engine: database.engine() });
+        }
+    }
+    Ok(())
+}
+
 /// A release as it was before [`attach`]. Its settings stay.
 pub fn detach(release: &Release) -> Cow<'_, Release> {
     let databases = &release.settings.databases;

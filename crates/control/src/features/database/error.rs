@@ -33,6 +33,11 @@ pub enum DatabaseError {
     NoPostgis { name: Name, has: u32 },
     #[error("the database {name} needs a node for each of its {size} instances, and has {nodes}: add nodes first")]
     TooFewNodes { name: Name, size: u32, nodes: u32 },
+    #[error(
+        "the app has its own {variable}, so it would not use the new database\n  to switch now, remove that variable, or run \
+         `regrow db add {engine} --replace-variable`; to import the data first, use --keep-variable"
+    )]
+    Hidden { variable: String, engine: Engine },
     #[error("all ports for databases are in use: remove a database, and run `regrow data forget` for its instances")]
     NoPorts,
 }

@@ -13,7 +13,7 @@ mod objects;
 mod request;
 mod status;
 
-pub use attach::{attach, detach};
+pub use attach::{attach, check_used, detach};
 pub use declare::follow_spec;
 pub(crate) use declare::{change, inherit};
 pub use error::DatabaseError;

@@ -53,6 +53,10 @@ pub(super) fn plan(source: &Source<'_>, usage: &Usage, plan: &mut BuildPlan) -> 
     plan.export("UV_PYTHON_DOWNLOADS=never UV_COMPILE_BYTECODE=1 UV_LINK_MODE=copy");
     plan.exports
         .extend(PIP_VARIABLES.map(|(of_pip, other)| format!(r#"[ -z "${of_pip}" ] || export {other}="${of_pip}""#)));
+    if settings_files(source).any(|path| source.code(path).contains("DYNO")) {
+        // Such settings read the URL only on Heroku, and use an SQLite file elsewhere.
+        plan.exports.push(r#"[ -z "${DATABASE_URL-}" ] || export DYNO="${DYNO:-web}""#.to_owned());
+    }
     let needed =
         LIBRARIES.iter().filter(|(name, _)| project.depends_on(name) && !project.depends_on(&format!("{name}-binary")));
     needed.for_each(|(_, library)| plan.add_to_runtime(Package::any(library)));
@@ -92,23 +96,25 @@ pub(super) fn plan(source: &Source<'_>, usage: &Usage, plan: &mut BuildPlan) -> 
     Ok(())
 }
 
+/// The files that may be Django's settings.
+pub(crate) fn settings_files<'a>(source: &Source<'a>) -> impl Iterator<Item = &'a str> + use<'a> {
+    let modules = source.find(|name| name.ends_with(".py")).into_iter();
+    modules.filter(|path| path.contains("settings") || path.contains("conf"))
+}
+
 fn add_build(source: &Source<'_>, usage: &Usage, project: &Project<'_>, plan: &mut BuildPlan) {
     if project.is_package() {
         plan.build.add_tool(Package::any("uv"));
         plan.build.run("UV_COMPILE_BYTECODE=0 uv pip install --no-deps --editable .");
     }
-    let settings = source
-        .find(|name| name.ends_with(".py"))
-        .into_iter()
-        .filter(|path| path.contains("settings") || path.contains("conf"));
     if let Some(script) = manage_script(source).filter(|_| !usage.has_own_build)
-        && settings.map(|path| source.code(path)).any(|code| code.contains("STATIC_ROOT") || code.contains("heroku"))
+        && settings_files(source)
+            .map(|path| source.code(path))
+            .any(|code| code.contains("STATIC_ROOT") || code.contains("heroku"))
     {
         let collect = in_folder(folder_of(script), &format!("python {} collectstatic --noinput", file_name(script)));
-        plan.build.steps.push(Step {
-            command: format!(r#"[ "${{DISABLE_COLLECTSTATIC:-0}}" != 0 ] || ({collect})"#),
-            warning: Some("Django's static files are not collected; set the variables that its settings need, or DISABLE_COLLECTSTATIC=1".to_owned()),
-        });
+        let advice = "set the variables that the settings need, or DISABLE_COLLECTSTATIC=1";
+        plan.build.run(format!(r#"[ "${{DISABLE_COLLECTSTATIC:-0}}" != 0 ] || ({collect}) || ! echo '{advice}'"#));
     }
     if source.has("bin/post_compile") {
         plan.build.run("chmod +x bin/post_compile && bin/post_compile");

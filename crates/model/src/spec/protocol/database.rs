@@ -42,9 +42,12 @@ pub struct Postgres {
     /// The role that the server must have. Default: any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub role: Option<ReplicationRole>,
-    /// `true`: require TLS. The certificate is not verified.
+    /// `true`: require TLS. The system must trust the certificate of a server on another machine.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub encrypt: bool,
+    /// `true`: accept any certificate.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub skip_verify: bool,
 }
 
 /// A connection to MySQL or MariaDB.
@@ -57,9 +60,12 @@ pub struct Mysql {
     /// Where the password is: a `file` on the endpoint's node, or `env`, a variable of its agent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub password: Option<Secret>,
-    /// `true`: require TLS. The certificate is not verified.
+    /// `true`: require TLS. The system must trust the certificate of a server on another machine.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub encrypt: bool,
+    /// `true`: accept any certificate.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub skip_verify: bool,
 }
 
 /// The state of a node of a Galera cluster.
@@ -78,9 +84,12 @@ pub struct Galera {
     /// `true`: a node in the state `Donor/Desynced` passes too.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub donor: bool,
-    /// `true`: require TLS. The certificate is not verified.
+    /// `true`: require TLS. The system must trust the certificate of a server on another machine.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub encrypt: bool,
+    /// `true`: accept any certificate.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub skip_verify: bool,
 }
 
 /// The role of a database server in replication.

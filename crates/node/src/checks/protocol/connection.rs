@@ -2,7 +2,7 @@
 
 use super::Endpoint;
 use bytes::{Bytes, BytesMut};
-use regrow_http::tls::{self, Tls};
+use regrow_http::tls::{self, Tls, Trust};
 use std::io;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -19,18 +19,40 @@ pub(super) struct Connection {
     stream: Box<dyn Stream>,
     bytes_left: usize,
     is_encrypted: bool,
+    /// The server is on this machine, so nobody is in between.
+    is_local: bool,
+}
+
+/// How a check of a database uses TLS.
+#[derive(Clone, Copy)]
+pub(super) struct Encryption {
+    pub(super) is_required: bool,
+    pub(super) skip_verify: bool,
 }
 
 impl Connection {
     pub(super) async fn open(endpoint: Endpoint<'_>) -> Result<Connection, String> {
         let stream = TcpStream::connect((endpoint.host, endpoint.port)).await.map_err(reason)?;
         stream.set_nodelay(true).map_err(reason)?;
-        Ok(Connection { stream: Box::new(stream), bytes_left: READ_BYTES_MAX, is_encrypted: false })
+        let server = stream.peer_addr().map_err(reason)?.ip();
+        let is_local = server.is_loopback() || server == stream.local_addr().map_err(reason)?.ip();
+        Ok(Connection { stream: Box::new(stream), bytes_left: READ_BYTES_MAX, is_encrypted: false, is_local })
+    }
+
+    /// Databases make their own certificates, so only that of another machine is verified.
+    pub(super) async fn start_database_tls(self, host: &str, encryption: Encryption) -> Result<Connection, String> {
+        let trust = Trust::system_unless(encryption.skip_verify || self.is_local);
+        self.start_tls(host, Tls::new(trust)).await
     }
 
     pub(super) async fn start_tls(self, host: &str, settings: Tls) -> Result<Connection, String> {
         let stream = tls::secure(self.stream, host, settings).await.map_err(|why| format!("TLS failed: {why}"))?;
-        Ok(Connection { stream: Box::new(stream), bytes_left: self.bytes_left, is_encrypted: true })
+        Ok(Connection {
+            stream: Box::new(stream),
+            bytes_left: self.bytes_left,
+            is_encrypted: true,
+            is_local: self.is_local,
+        })
     }
 
     pub(super) fn is_encrypted(&self) -> bool {

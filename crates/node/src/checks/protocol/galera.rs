@@ -1,6 +1,7 @@
 //! The `galera` check: whether a node should get queries. Source: Galera's manual, "Using Status Variables".
 
 use super::{Endpoint, mysql};
+use crate::checks::protocol::connection::Encryption;
 use regrow_model::spec::protocol::Galera;
 use regrow_text::Secret;
 use std::collections::BTreeMap;
@@ -21,7 +22,8 @@ pub(super) async fn check(
     endpoint: Endpoint<'_>,
     password: Option<&Secret>,
 ) -> Result<String, String> {
-    let session = mysql::log_in(endpoint, &options.user, password, options.encrypt).await;
+    let encryption = Encryption { is_required: options.encrypt, skip_verify: options.skip_verify };
+    let session = mysql::log_in(endpoint, &options.user, password, encryption).await;
     let mut session = session.map_err(|error| error.to_string())?;
     let status = session.status(&VARIABLES).await;
     session.close().await;
@@ -56,7 +58,14 @@ mod tests {
     /// Shows the failures that a cluster of one node cannot produce.
     #[test]
     fn failing_states() {
-        let options = Galera { user: "check".to_owned(), password: None, min_size: None, donor: true, encrypt: false };
+        let options = Galera {
+            user: "check".to_owned(),
+            password: None,
+            min_size: None,
+            donor: true,
+            encrypt: false,
+            skip_verify: false,
+        };
         let why = |values: &[&str]| {
             let status = VARIABLES.iter().zip(values).map(|(name, value)| (name.to_string(), value.to_string()));
             judge(&options, &status.collect()).unwrap_err()

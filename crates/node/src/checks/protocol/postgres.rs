@@ -2,13 +2,13 @@
 
 use super::connection::{Connection, READ_BYTES_MAX, reason};
 use super::{Endpoint, judge_role};
+use crate::checks::protocol::connection::Encryption;
 use bytes::{Buf, BytesMut};
 use fallible_iterator::FallibleIterator;
 use postgres_protocol::authentication::md5_hash;
 use postgres_protocol::authentication::sasl::{ChannelBinding, SCRAM_SHA_256, ScramSha256};
 use postgres_protocol::message::backend::{ErrorResponseBody, Message};
 use postgres_protocol::message::frontend;
-use regrow_http::tls::{Tls, Trust};
 use regrow_model::spec::protocol::{Postgres, ReplicationRole};
 use regrow_text::Secret;
 use std::io;
@@ -31,7 +31,8 @@ pub(super) async fn check(
     let user = options.user.as_deref().unwrap_or(DEFAULT_NAME);
     let database = options.database.as_deref().unwrap_or(DEFAULT_NAME);
     let parameters = [("user", user), ("database", database), ("application_name", "regrow")];
-    let mut session = Session::open(endpoint, options.encrypt).await?;
+    let encryption = Encryption { is_required: options.encrypt, skip_verify: options.skip_verify };
+    let mut session = Session::open(endpoint, encryption).await?;
     session.send(|out| frontend::startup_message(parameters, out)).await?;
     if password.is_none() && options.role.is_none() {
         return session.ping().await.map(|()| "PostgreSQL accepts connections".to_owned());
@@ -47,16 +48,16 @@ struct Session {
 }
 
 impl Session {
-    async fn open(endpoint: Endpoint<'_>, encrypt: bool) -> Result<Session, String> {
+    async fn open(endpoint: Endpoint<'_>, encryption: Encryption) -> Result<Session, String> {
         let mut connection = Connection::open(endpoint).await?;
-        if encrypt {
+        if encryption.is_required {
             let mut request = BytesMut::new();
             frontend::ssl_request(&mut request);
             connection.write(&request).await?;
             if connection.read_exact(1).await?.get_u8() != b'S' {
                 return Err("the server does not offer TLS".to_owned());
             }
-            connection = connection.start_tls(endpoint.host, Tls::new(Trust::Any)).await?;
+            connection = connection.start_database_tls(endpoint.host, encryption).await?;
         }
         Ok(Session { connection })
     }

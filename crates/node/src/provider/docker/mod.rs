@@ -13,6 +13,7 @@
 
 mod archive;
 mod bridge;
+mod changes;
 mod checks;
 mod create;
 mod engine;
@@ -34,6 +35,7 @@ mod volume;
 mod watch;
 
 pub use archive::SavedImage;
+pub use changes::ContainerChanges;
 pub use image::LocalImage;
 pub use login::Login;
 

@@ -171,8 +171,8 @@ impl Fleet<'_> {
         let code = self.next_number();
         let info = CommitInfo { upload: Some(Digest::of_json(&code)), ..self.ask_for(&app, UserChange::Code(code)) };
         let folder = format!("/apps/{app}");
-        let upload =
-            Upload { info, folder, settings: UploadSettings::default(), project: None, values: BTreeMap::new() };
+        let settings = UploadSettings::default();
+        let upload = Upload { info, folder, settings, project: None, values: BTreeMap::new(), began_at: None };
         self.command(&Command::Upload(app, Box::new(upload))).expect("the app is not paused");
     }
 

@@ -6,7 +6,7 @@ use regrow_app::decide::Build;
 use regrow_control::features::app::{Deploy, Request, next_to_build};
 use regrow_control::reconcile::{Command, Input};
 use regrow_model::Name;
-use regrow_model::app::{Checkout, CommitFile, CommitFiles};
+use regrow_model::app::{Checkout, CommitFile, CommitFiles, FileSearch};
 use std::collections::BTreeMap;
 
 /// The chance, in thousandths, that a node's tasks end their work in one tick.
@@ -53,7 +53,9 @@ fn build(deploy: Deploy<'_>, ledger: &Ledger) -> Option<Request> {
 }
 
 fn check_out(deploy: Deploy<'_>, node: &Name) -> Option<Request> {
-    let checkout = Checkout { trees: deploy.needed_trees(), ..Checkout::default() };
+    let searched = deploy.searched_rollout();
+    let search = searched.map(|rollout| FileSearch { rollout: rollout.cause.clone(), paths: Default::default() });
+    let checkout = Checkout { trees: deploy.needed_trees(), search, ..Checkout::default() };
     (deploy.checkout(node) != Some(&checkout)).then(|| Request::CheckedOut(node.clone(), checkout))
 }
 

@@ -8,12 +8,13 @@ use super::{detection, kept_files};
 use crate::decide::default_spec::{DefaultSpec, Settings};
 use crate::decide::project::default_name;
 use crate::decide::state_warnings::SpecSource;
+use regrow_build::Scratch;
 use regrow_build::app::{Process, Slug, procfile};
 use regrow_client::bundle::{self, DEFAULT};
-use regrow_client::exit::{Failure, say};
+use regrow_client::exit::{Failure, plain, say};
 use regrow_control::apply::{self, ResolveErrors, Resolved, SizeLimit};
 use regrow_model::Name;
-use regrow_model::app::Prefix;
+use regrow_model::app::{CopyFiles, Prefix};
 use regrow_model::spec::{BuildPlace, Group, ImageBuild, ImageSource, Provider, Spec};
 use regrow_spec::SourceFile;
 use std::collections::BTreeMap;
@@ -76,6 +77,14 @@ impl<'a> AppFolder<'a> {
         if matches!(self.file, AppFile::Procfile(_) | AppFile::Missing) {
             self.top = detection::workspace_of(&self.path).unwrap_or(&self.path).to_owned();
         }
+    }
+
+    /// An empty slug for it.
+    pub(super) fn slug<'s>(&'s self, scratch: &'s Scratch) -> Slug<'s> {
+        let inherited = self.written_spec().map(|spec| spec.inherited_files.clone()).unwrap_or_default();
+        let mut slug = Slug::new(scratch, &self.top);
+        slug.copy = self.flags.copy.as_ref().map(|stage| CopyFiles { stage: stage.to_string(), inherited });
+        slug
     }
 
     /// Its path in the folder that is shipped.
@@ -238,13 +247,26 @@ impl<'a> AppFolder<'a> {
             if !current.is_released {
                 data = kept_files::find(&files, self.member(), &slug.local.variables, current.has_database_url);
             }
-            if !current.is_released && !current.has_database_url {
+            if !current.is_released {
                 detection::warn_of_missing_migration(&files, &processes);
             }
             processes.extend(kept_files::migration_of_build(&files, &data, &processes));
         }
         let lines = Vec::from_iter(processes.iter().map(|process| (process.name.clone(), process.shell_line())));
         default.of_procfile(&lines, &data).map_err(Failure::usage)
+    }
+
+    /// Refuses a new PostgreSQL for code that would go on writing to SQLite.
+    pub(super) fn check_reads_database_url(&self, slug: &Slug<'_>) -> Result<(), Failure> {
+        let files = slug.source_files()?;
+        let find =
+            |source: &regrow_detect::Source<'_>| regrow_detect::sqlite::only_database_of_django(source).map(plain);
+        let Some(settings) = files.detect(self.member(), find) else { return Ok(()) };
+        Err(Failure::usage(format!(
+            "{settings} has only SQLite, so the app would not use its PostgreSQL\n  \
+             add the packages dj-database-url and psycopg[binary], and end the file with these lines:\n    \
+             import dj_database_url\n    DATABASES = {{\"default\": dj_database_url.config()}}"
+        )))
     }
 
     /// A forgotten `--file` must not replace all services of a Compose file by one.

@@ -64,6 +64,7 @@ pub(super) fn translate(
         current_groups: current.sizes.keys().cloned().collect(),
         overrides: flags.file.iter().skip(1).map(String::as_str).chain(default).collect(),
         current_data: current.data.clone(),
+        current_volumes: current.volumes.clone(),
         shipped: paths.clone(),
         copy: flags.copy.as_ref().map(Name::as_str),
         sets_secrets: matches!(values, Values::Local(_)),
@@ -84,13 +85,11 @@ fn default_override(folder: &Path, file: &str, current: &Settings) -> Option<&'s
     let name = OVERRIDE_FILE_NAMES.into_iter().find(|name| folder.join(name).exists())?;
     if current.skips_compose_override {
         say(format!(
-            "{name} is left out, as in the app's earlier releases. To read it, add `--file {file} --file {name}`."
+            "{name} is left out, because it is usually for development. To read it, add `--file {file} --file {name}`."
         ));
         return None;
     }
-    say(format!(
-        "warning: {name} overrides {file}, as with `docker compose up`; if it is for development, add `--file {file}`"
-    ));
+    say(format!("{name} overrides {file}, as in the app's earlier releases. To leave it out, add `--file {file}`."));
     Some(name)
 }
 

@@ -1,11 +1,13 @@
-//! Keeps the file of `--env-file` out of a release.
+//! Keeps the file of `--env-file` out of a release, and names other files that stay out.
 
 use super::app_folder::AppFolder;
+use crate::cli::git;
 use crate::decide::default_spec::Settings;
 use regrow_build::app::Slug;
 use regrow_client::exit::{Failure, plain, say};
 use std::path::{Path, PathBuf};
 
+const NAMED_MAX: usize = 3;
 const REMEDY: &str = "add it to .gitignore or .regrowignore";
 
 /// The shipped paths in the app's own folder.
@@ -20,14 +22,26 @@ pub(super) fn checked_sources(
     let sources = slug.source_paths()?;
     match env_file {
         Some(path) => check_not_shipped(path, &folder.top, &sources)?,
-        None => {
-            if folder.flags.copy.is_some() {
-                report_shipped(&sources);
-            }
-            check_without_env_file(folder, current)?;
-        }
+        None => check_without_env_file(folder, current)?,
     }
+    if let Some(copy) = &folder.flags.copy {
+        let remedy = format!("`copies.{copy}.inherited_files` in the spec gives it such a file");
+        say_left_out(&slug.withheld_paths()?, "The copy does not get the app's secrets in", &remedy);
+    }
+    let committed = git::committed_but_ignored(&folder.top).into_iter().map(PathBuf::from);
+    let is_left_out = |path: &PathBuf| sources.binary_search(path).is_err() && folder.top.join(path).is_file();
+    let remedy = "a line `!PATH` in .regrowignore ships such a file";
+    say_left_out(&Vec::from_iter(committed.filter(is_left_out)), "Committed, but ignored and so not shipped:", remedy);
     Ok(sources.iter().filter_map(|path| Some(path.strip_prefix(folder.member()).ok()?.to_owned())).collect())
+}
+
+fn say_left_out(paths: &[PathBuf], finding: &str, remedy: &str) {
+    if paths.is_empty() {
+        return;
+    }
+    let mut names = Vec::from_iter(paths.iter().take(NAMED_MAX).map(|path| plain(&path.to_string_lossy())));
+    names.extend((paths.len() > NAMED_MAX).then(|| format!("and {} more", paths.len() - NAMED_MAX)));
+    say(format!("{finding} {}\n  {remedy}", names.join(", ")));
 }
 
 /// A Compose file then reads `.env`, which must not replace the secrets of another file, or give a copy those of the app.

@@ -15,7 +15,7 @@ use crate::decide::state_warnings::{SpecSource, sqlite_file_of_url};
 use crate::wire::builds::Refresh;
 use crate::wire::{AppDetails, Diff, NewRelease, Queued};
 use clap::Args;
-use regrow_build::app::{LocalOptions, Slug};
+use regrow_build::app::LocalOptions;
 use regrow_build::cache::CacheFolder;
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, print, say};
@@ -87,7 +87,7 @@ impl Folder {
             variables = self.read_env_file(&folder);
         }
         let scratch = CacheFolder::of_environment().scratch()?;
-        let mut slug = Slug::new(&scratch, &folder.top);
+        let mut slug = folder.slug(&scratch);
         let env_file = self.env_file.as_deref();
         // A file that would be shipped is reported before a mistake in it. `--print` reports neither.
         let (sources, variables) = if self.print {
@@ -97,6 +97,12 @@ impl Folder {
         };
         let variables = variables.unwrap_or_default();
         self.check_databases_are_used(&running, &variables)?;
+        let of_spec = folder.written_spec().into_iter().flat_map(|spec| spec.databases.values()).map(|it| it.engine);
+        if of_spec.chain(self.db.iter().copied()).any(|engine| engine == Engine::Postgres)
+            && !running.engines.contains(&Engine::Postgres)
+        {
+            folder.check_reads_database_url(&slug)?;
+        }
         if let Some(url) = variables.get(DATABASE_URL) {
             running.settings.has_database_url = sqlite_file_of_url(url).is_none();
         }
@@ -105,7 +111,7 @@ impl Folder {
         let current = &running.settings;
         let reuses_dependencies = !self.refresh.no_cache;
         slug.local = LocalOptions { variables: variables.clone(), compiles_byte_code: true, reuses_dependencies };
-        let mut release = NewRelease { sandbox, variables, ..self.new_release(&folder) };
+        let mut release = NewRelease { sandbox, variables, began_at: running.at, ..self.new_release(&folder) };
         let variable_names = running.variables.iter().chain(release.variables.keys()).cloned().collect();
         let builds = Builds {
             client,
@@ -142,7 +148,7 @@ impl Folder {
             builds.add_image(&mut slug, source, &build_variables).await?;
         }
         release.secrets = secrets;
-        state_report::show(&folder, &slug, &spec, &release, current.has_database_url);
+        state_report::show(&folder, &slug, &spec, &release, current)?;
         let plan = slug.plan.take();
         if plan.is_some() && current.is_released && running.build.is_none() && place::asked(&folder).is_none() {
             say(
@@ -246,6 +252,7 @@ impl Folder {
             variables: BTreeMap::new(),
             secrets: SecretValues::new(),
             project: None,
+            began_at: None,
             pull: self.refresh.pull,
             databases: self.db.clone(),
             build_output: String::new(),

@@ -43,7 +43,7 @@ pub(super) fn find(
         let prefix = format!("{folder}/");
         if files.paths.iter().any(|path| path.starts_with(&prefix) && !path.contains("/.")) {
             say(format!(
-                "warning: {folder} has shipped files, so the next release loses what the app writes there\n  to keep that, name {folder} in .regrowignore, and in `data`"
+                "warning: {folder} has shipped files, so the next release is refused if the app writes there\n  to keep such files, name {folder} in .regrowignore, and in `data`"
             ));
         } else {
             keep(&mut kept, folder);

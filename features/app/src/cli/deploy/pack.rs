@@ -54,7 +54,7 @@ impl Pack {
             folder.build_on_server(&current);
         }
         let scratch = CacheFolder::of_environment().scratch()?;
-        let mut slug = Slug::new(&scratch, &folder.top);
+        let mut slug = folder.slug(&scratch);
         let add_image = |slug: &mut Slug<'_>, source| {
             if self.confined {
                 return Err(Failure::usage(

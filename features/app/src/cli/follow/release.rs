@@ -100,7 +100,7 @@ pub(crate) async fn run(
     if json {
         print_json(&json!({
             "app": app, "release": id, "verdict": verdict, "reason": reason, "urls": urls, "failure": failure,
-            "variables": queued.variables
+            "variables": queued.variables, "warnings": follower.warnings
         }))?;
     }
     let word = verdict.as_str();
@@ -128,6 +128,20 @@ pub(crate) async fn run(
         say("It has no domain. `regrow domain add` gives it one.");
     }
     urls.iter().try_for_each(|url| print(&format!("{url}\n")))
+}
+
+/// The problems of its route say more than the error of the request, above all for a certificate that has not come.
+fn unreachable_site(url: &str, error: &str, route: Option<&RouteStatus>) -> String {
+    let Some(route) = route else { return format!("cannot request {url}: {error}") };
+    let why = match route.problems.first() {
+        Some(problem) => problem,
+        None if route.state == RouteState::Starting => "its certificate has not come yet",
+        None => error,
+    };
+    format!(
+        "{url} does not serve: {why}\nthe release stays, and Regrow keeps trying; see `regrow explain route/{}`",
+        route.name
+    )
 }
 
 impl Follower<'_> {
@@ -308,7 +322,13 @@ impl Follower<'_> {
             let Some(url) = routes.iter().find(|known| known.name == route).and_then(|known| known.urls.first()) else {
                 continue;
             };
-            self.warnings.extend(error.map(|why| format!("cannot request {url}: {why}")));
+            if let Some(why) = error {
+                // A domain is often added before DNS points to it, and a rollback must not fail for that.
+                if self.purpose == Purpose::Deploy {
+                    return Some(unreachable_site(url, &why, routes.iter().find(|known| known.name == route)));
+                }
+                self.warnings.push(format!("cannot request {url}: {why}"));
+            }
             let Some(status) = status else { continue };
             let advice = match status {
                 400 => BAD_REQUEST_ADVICE.to_owned(),
@@ -316,7 +336,9 @@ impl Follower<'_> {
                 _ => continue,
             };
             let finding = format!("{url} responds with status {status}; {advice}");
-            if is_only_evidence {
+            // An API with a check of its own may refuse a request without parameters.
+            let is_broken = SiteRequest::is_error(status) && self.purpose == Purpose::Deploy;
+            if is_only_evidence || is_broken {
                 return Some(finding);
             }
             self.warnings.push(finding);

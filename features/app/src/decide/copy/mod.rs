@@ -10,6 +10,7 @@ mod overlap;
 mod tests;
 
 use crate::decide::error::SourceError;
+use regrow_model::app::{CopyFiles, Tree, TreeEntry};
 use regrow_model::spec::{EnvironmentValue, Spec};
 use regrow_model::{Domain, desired};
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,11 +23,16 @@ pub(super) fn make(
     original: &Spec,
     named: &BTreeSet<String>,
     spec: &mut Spec,
+    tree: &mut Tree,
 ) -> Result<(), SourceError> {
     let Some((name, stage)) = wanted.spec.copy.as_ref().zip(wanted.stage()) else { return Ok(()) };
     let refuse = |overlap| SourceError::Overlap { overlap, stage: stage.to_owned() };
     overlap::check(original, spec).map_err(refuse)?;
     outside::check(original, spec, named).map_err(refuse)?;
+    let files = CopyFiles { stage: stage.to_owned(), inherited: spec.inherited_files.clone() };
+    overlap::check_secret_mounts(spec, tree, &files).map_err(refuse)?;
+    // The settings of the deploy have chosen the encrypted ones.
+    tree.entries.retain(|path, entry| matches!(entry, TreeEntry::Encrypted { .. }) || !files.withholds(path));
     spec.schedules.retain(|name, _| named.contains(&format!("schedules.{name}")));
     let given = match default {
         Some(default) if wanted.spec.domain.is_empty() && domains::may_take(original, spec, default) => {

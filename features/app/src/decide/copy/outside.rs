@@ -18,9 +18,7 @@ pub(super) fn check(original: &Spec, copy: &Spec, named: &BTreeSet<String>) -> R
         named.contains(&format!("environment.{variable}"))
             || named.contains(&format!("{section}.{object}.environment.{variable}"))
     };
-    // The values of a Compose file, whose groups all have networks, come from the copy's own `--env-file`.
-    for (name, group) in copy.groups.iter().filter(|(_, group)| group.networks.is_empty() || group.is_on_host_network())
-    {
+    for (name, group) in &copy.groups {
         let has_own_host = group.provider == Provider::Docker && !group.is_on_host_network();
         for (variable, text) in group.text_variables() {
             let of_app = original.groups.get(name).and_then(|group| group.environment.get(variable));

@@ -1,6 +1,7 @@
 //! Finds what a copy would share with its app, and a new name does not separate.
 
 use crate::decide::error::Overlap;
+use regrow_model::app::{CopyFiles, Tree, TreeEntry, join};
 use regrow_model::spec::{Group, Secret, Spec};
 use regrow_model::{Kind, Ref};
 use std::collections::BTreeMap;
@@ -32,6 +33,21 @@ pub(super) fn check(original: &Spec, copy: &Spec) -> Result<(), Overlap> {
                     group: name.clone(),
                     server: (*server).clone(),
                 });
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Refuses a shipped file that a container would get as one of Compose's `secrets`, or that the copy does not get.
+pub(super) fn check_secret_mounts(copy: &Spec, tree: &Tree, files: &CopyFiles) -> Result<(), Overlap> {
+    for (name, group) in &copy.groups {
+        for volume in group.volumes.iter().filter(|volume| volume.source.starts_with('.')) {
+            let Some(path) = join("", &volume.source) else { continue };
+            let is_plain = matches!(tree.entries.get(&path), Some(TreeEntry::File { .. }));
+            let is_secret = is_plain && volume.target.starts_with("/run/secrets/") && !files.may_have(&path);
+            if is_secret || volume.read_only && files.withholds(&path) && !tree.entries.contains_key(&path) {
+                return Err(Overlap::SecretFile { group: name.clone(), path });
             }
         }
     }

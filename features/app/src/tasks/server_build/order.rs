@@ -6,6 +6,7 @@ use crate::context::Context;
 use crate::decide::decode;
 use crate::decide::server_build::{BuildSettings, OutputRules, filled_in, secrets_in};
 use crate::wire::builds::Refresh;
+use regrow_compose::dotenv;
 use regrow_control::features::app::ReleaseInputs;
 use regrow_model::app::{BuildRecord, Privileges, Variables};
 use regrow_model::limits::SPEC_BYTES_MAX;
@@ -14,7 +15,7 @@ use regrow_model::{Digest, Name};
 use regrow_node::secrets::encoded;
 use regrow_text::Secret;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// It has secrets, so it has no `Debug`.
 #[derive(Clone, Serialize, Deserialize)]
@@ -81,12 +82,22 @@ impl BuildEnvironment {
             values.insert(name, value);
         }
         let secret = |name: &Name, encoding| encoded(values[name].expose(), encoding);
+        let confidential = variables.iter().filter(|(name, _)| !dotenv::is_setting(name));
+        let confidential: Variables = confidential.map(|(name, value)| (name.clone(), value.clone())).collect();
+        let masked = secrets_in(&confidential);
+        let of_settings = secrets_in(variables).into_iter().filter(|name| !masked.contains(name));
+        // A URL can have a password, whatever its variable is called.
+        let shown: BTreeSet<Name> = of_settings.filter(|name| !values[name].expose().contains(['@', '?'])).collect();
         Ok(BuildEnvironment {
             variables: variables
                 .iter()
                 .filter_map(|(name, value)| Some((name.clone(), filled_in(value, secret)?)))
                 .collect(),
-            secrets: values.values().map(|value| value.expose().to_owned()).collect(),
+            secrets: values
+                .iter()
+                .filter(|(name, _)| !shown.contains(*name))
+                .map(|(_, value)| value.expose().to_owned())
+                .collect(),
         })
     }
 }

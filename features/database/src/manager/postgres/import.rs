@@ -35,8 +35,10 @@ pub(in crate::manager) async fn run(
     manager: &Manager,
     settings: &Settings,
     old_roles: &[String],
+    is_insecure: bool,
 ) -> Result<(), ManagerError> {
-    let fill = async |operation: &RunningOperation<'_>| prepare(manager, settings, operation, old_roles).await;
+    let fill =
+        async |operation: &RunningOperation<'_>| prepare(manager, settings, operation, old_roles, is_insecure).await;
     replace_data(manager, settings, "an import", fill).await
 }
 
@@ -45,11 +47,12 @@ async fn prepare(
     settings: &Settings,
     operation: &RunningOperation<'_>,
     old_roles: &[String],
+    is_insecure: bool,
 ) -> Result<u32, ManagerError> {
     let (standalone, version) = start_new(manager, settings, operation).await?;
     let server = standalone.server.of_app();
     let received = operation.file("dump");
-    let session_settings = receive(&server, &received).await?;
+    let session_settings = receive(&server, &received, is_insecure).await?;
     let sql = as_sql(&server, operation, received).await?;
     let scan = scan(&sql).await?;
     let available = server.query("select name from pg_available_extensions").await?;
@@ -73,13 +76,13 @@ async fn prepare(
 }
 
 /// Saves the dump as a file. Returns the settings of a session, if it is from a running server.
-async fn receive(server: &Server, to: &Path) -> Result<BTreeMap<String, String>, ManagerError> {
+async fn receive(server: &Server, to: &Path, is_insecure: bool) -> Result<BTreeMap<String, String>, ManagerError> {
     let Ok(url) = std::env::var(SOURCE_VARIABLE) else {
         program::run(program::command("cat").stdout(create(to)?)).await?;
         return Ok(BTreeMap::new());
     };
     say("Dumping the other server.");
-    let source = Source::at(&url, server)?;
+    let source = Source::at(&url, server, is_insecure).await?;
     let settings = source.settings().await?;
     source.dump(to).await?;
     Ok(settings)

@@ -49,7 +49,7 @@ pub(super) fn table(Sources { viewer, snapshot, .. }: Sources<'_>) -> Markup {
 }
 
 fn sum(mut first: Counts, second: Counts) -> Counts {
-    first += second;
+    first += &second;
     first
 }
 
@@ -57,7 +57,7 @@ fn traffic(recent: Option<Counts>) -> Markup {
     html! {
         @match recent {
             Some(counts) => {
-                td { (counts.requests) @if counts.requests > 0 { small { (counts.latency()) } } }
+                td { (counts.requests) @if counts.requests > 0 { small { "p95 " (counts.latencies.percentile(95)) } } }
                 td { @if counts.errors > 0 { span.sign.bad { "✕ " (counts.errors) } } @else { "0" } }
             }
             None => { td.soft { "–" } td.soft { "–" } }

@@ -25,7 +25,11 @@ pub(super) async fn view(from: Sources<'_>) -> Content {
             }
         }
     };
-    let figures = table(&title(), &["Route", "Requests", "Errors", "Latency", "Open", "Requests, last hour"], rows);
+    let figures = table(
+        &title(),
+        &["Route", "Requests", "Errors", "Latency: p50 / p95 / p99", "Open", "Requests, last hour"],
+        rows,
+    );
     let rows = html! {
         @for proxy in &status.proxies {
             tr {
@@ -47,14 +51,14 @@ pub(super) async fn one(from: Sources<'_>, name: &Name) -> (Markup, Markup) {
     let details = html! {
         (domains(from.snapshot.status.routes.iter().filter(|route| route.name == *name)))
         @if let Some(route) = routes.get(name) {
-            (table("Each minute of the last hour", &["Requests", "Errors", "Latency in ms"], html! {
+            (table("Each minute of the last hour", &["Requests", "Errors", "Latency in ms: p95"], html! {
                 tr {
                     td { (hour(&route.all, at, |it| it.requests)) }
                     td { (hour(&route.all, at, |it| it.errors)) }
-                    td { (hour(&route.all, at, |it| it.response_ms / it.requests.max(1))) }
+                    td { (hour(&route.all, at, |it| it.latencies.percentile_ms(95).unwrap_or(0).into())) }
                 }
             }))
-            (table(&title(), &["Instance", "Requests", "Errors", "Latency", "Open"], html! {
+            (table(&title(), &["Instance", "Requests", "Errors", "Latency: p50 / p95 / p99", "Open"], html! {
                 tr { th { "all" } (figures(&route.all, at)) }
                 @for (name, series) in &route.instances { tr { th { (name) } (figures(series, at)) } }
             }))
@@ -104,7 +108,8 @@ fn title() -> String {
 
 fn figures(series: &Series, now: Time) -> Markup {
     let recent = series.recent(now);
-    html! { td { (recent.requests) } td { (recent.errors) } td { (recent.latency()) } td { (series.active) } }
+    let percentiles = [50, 95, 99].map(|percent| recent.latencies.percentile(percent));
+    html! { td { (recent.requests) } td { (recent.errors) } td { (percentiles.join(" / ")) } td { (series.active) } }
 }
 
 fn hour(series: &Series, now: Time, value: fn(Counts) -> u64) -> Markup {

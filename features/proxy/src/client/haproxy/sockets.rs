@@ -1,7 +1,8 @@
 //! Commands to the current worker, and through the master to old ones. Source: HAProxy management guide, sections 9.3 and 9.4.
 
 use crate::decide::backend_id::BackendId;
-use crate::decide::config::{ACCOUNT_MAP, ADMIN_SOCKET, CERTIFICATE_LIST, MASTER_SOCKET, Map};
+use crate::decide::config::{ACCOUNT_MAP, ADMIN_SOCKET, CERTIFICATE_LIST, LATENCY_TABLE, MASTER_SOCKET, Map};
+use crate::decide::latency::{self, TimedResponses};
 use crate::decide::session::Session;
 use crate::decide::stat::{self, Stat};
 use regrow_model::observed::{WorldError, WorldErrorKind};
@@ -49,6 +50,11 @@ impl Sockets {
     pub(crate) async fn stats(&self, backend: Option<&BackendId>) -> Result<Vec<Stat>, String> {
         let backend = backend.map_or("-1".to_owned(), BackendId::to_string);
         table(&ask(&self.admin, &format!("show stat {backend} 6 -1; show unanswered")).await?)
+    }
+
+    /// The current worker's times of responses.
+    pub(crate) async fn timed_responses(&self) -> Result<TimedResponses, String> {
+        Ok(latency::parse(&ask(&self.admin, &format!("show table {LATENCY_TABLE}")).await?))
     }
 
     /// The figures of the servers in the workers that still finish their connections.

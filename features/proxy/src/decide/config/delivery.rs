@@ -1,7 +1,7 @@
 //! How a request of a route gets to a server: at most once if it may change something, and after a wait if there is none.
 
 use super::responses::Page;
-use super::{Files, HANDOVER, ONCE, ONCE_SOCKET, WAITING_ROOM, buffering, wait_ms};
+use super::{Files, HANDOVER, ONCE, ONCE_SOCKET, WAITING_ROOM, buffering, timing, wait_ms};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use regrow_model::Digest;
 use regrow_model::spec::Route;
@@ -32,6 +32,7 @@ pub(super) fn render(out: &mut Files, backend: &str, route: &Route) {
     put!(out, "  acl regrow_is_back fe_id 1:2");
     at_most_once(out, backend, route);
     waiting_room(out, backend, route);
+    timing::render(out);
     put!(out, "  http-request allow if regrow_is_back");
     if !route.haproxy.is_empty() {
         put!(out, "  http-response allow if regrow_is_back");

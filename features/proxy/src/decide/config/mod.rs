@@ -21,6 +21,7 @@ mod page;
 mod refusal;
 mod responses;
 mod sticky;
+mod timing;
 
 pub(crate) use links::Links;
 pub(crate) use maps::Map;
@@ -58,6 +59,8 @@ pub(crate) const BODY_MAX_HEADER: &str = "regrow-body-max";
 pub(crate) const HEAD_START_HEADER: &str = "regrow-head-start";
 /// The server through which waiting requests leave an old worker.
 pub(crate) const HANDOVER: &str = "handover";
+/// The stick table with the times of responses.
+pub(crate) const LATENCY_TABLE: &str = "latency";
 pub(crate) const CHALLENGE_PATH: &str = "/.well-known/acme-challenge/";
 
 const PEERS: &str = "workers";
@@ -224,6 +227,7 @@ impl Config {
         }
         frontend::http(&mut out, self);
         backend::unknown(&mut out);
+        timing::table(&mut out);
         if self.routes.values().any(|route| route.agent.is_some()) {
             page::login_table(&mut out);
         }

@@ -83,6 +83,16 @@ impl<'a> AppBoundary<'a> {
         }
     }
 
+    /// Whether only another app has the login for an image. A node that has pulled it asks for no login again.
+    pub(super) fn is_private_to_others(&self, image: &str) -> bool {
+        let wanted = ImageName::of(image);
+        let is_same =
+            |group: &Group| group.image.as_ref().is_some_and(|it| ImageName::of(it).has_repository_of(&wanted));
+        let mut others = self.app.view.groups.iter().filter(|(name, _)| !self.app.owns(&Ref::new(Kind::Group, name)));
+        let is_running = self.app.current().groups().any(|(_, group)| is_same(group));
+        !is_running && others.any(|(_, group)| group.spec.registry.is_some() && is_same(&group.spec))
+    }
+
     /// Whether a path of the node is in the app's `shared` folder.
     pub(super) fn has_path(&self, path: &str) -> bool {
         let Some(inside) = path.strip_prefix(&self.app.wanted.shared("")) else { return false };

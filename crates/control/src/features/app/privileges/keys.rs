@@ -67,6 +67,8 @@ impl KeyScan<'_> {
         self.need_if(!group.cap_add.is_empty(), Root, "`cap_add`");
         let is_foreign = group.image.as_ref().is_some_and(|image| !self.boundary.may_run(image));
         self.need_if(is_foreign, OtherApps, "an image that another app may have built");
+        let is_private = group.image.as_ref().is_some_and(|image| self.boundary.is_private_to_others(image));
+        self.need_if(is_private, OtherApps, "an image that another app has pulled with its own login");
         self.need_if(!group.devices.is_empty(), Devices, "`devices`");
         self.need_if(group.host_address.is_some(), Privilege::Ports, "`host_address`");
         self.need_if(!group.extra_ports.is_empty(), Privilege::Ports, "`extra_ports`");

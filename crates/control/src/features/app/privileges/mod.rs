@@ -38,7 +38,14 @@ impl Deploy<'_> {
         if missing.is_empty() { Ok(()) } else { Err(MissingPrivileges(missing)) }
     }
 
-    /// The same for all that runs now: a shell, a variable or the script of a new check would get its privileges.
+    /// All that a release needs.
+    pub(super) fn privileges(self, release: &Release) -> Privileges {
+        let missing = self.check_privileges(release, &Privileges::new()).err();
+        missing.into_iter().flat_map(|missing| missing.0.into_keys()).collect()
+    }
+
+    /// Refuses all that runs now, if it needs more than the `allowed` privileges: a shell, a variable or the script of a
+    /// new check would get those.
     pub fn check_running_privileges(self, allowed: &Privileges) -> Result<(), MissingPrivileges> {
         let coming = self.state.rollout.as_ref().and_then(|rollout| self.release(rollout.release));
         coming.into_iter().chain([self.current()]).try_for_each(|release| self.check_privileges(release, allowed))?;

@@ -104,7 +104,7 @@ pub fn plan(view: &View, request: &RestoreRequest) -> Result<RestorePlan, Backup
     }
     drop_nested(&mut plan.parts);
     plan.warnings.extend(data_left_behind(view, &plan));
-    plan.warnings.extend(replicated_data(view, &plan));
+    plan.warnings.extend(replicated_data(view, request, &plan)?);
     Ok(plan)
 }
 
@@ -119,23 +119,23 @@ fn leave_out_archives(view: &View, request: &RestoreRequest, slots: &mut Vec<Dat
     first
 }
 
-/// A warning for each group with a primary, in which one copy of the data replaces the others.
-fn replicated_data(view: &View, plan: &RestorePlan) -> Vec<String> {
+/// A warning for each group with a primary, in which one copy of the data replaces the others. So all copies return, or none.
+fn replicated_data(view: &View, request: &RestoreRequest, plan: &RestorePlan) -> Result<Vec<String>, BackupError> {
     let groups = BTreeSet::from_iter(plan.instances.keys().map(|id| &id.group));
-    let warning = |group: &Name| {
-        PrimaryState::of_group(view, group)?;
+    let mut warnings = Vec::new();
+    for group in groups.into_iter().filter(|group| PrimaryState::of_group(view, group).is_some()) {
         let members = Vec::from_iter(view.assignments_of(group).map(|(id, _)| id));
         match members.iter().find(|id| !plan.instances.contains_key(id)) {
-            Some(other) => Some(format!(
-                "{other} is not restored, so replication can undo this restore; `--at TIME` takes a backup of each instance"
-            )),
+            // The others have newer data than a lost instance, and replication is meant to bring it there.
+            Some(_) if request.lost => {}
+            Some(other) => return Err(BackupError::ReplicaLeftOut((*other).clone())),
             None if members.len() > 1 => {
-                Some(format!("group {group} keeps the backup of the instance that becomes its primary"))
+                warnings.push(format!("group {group} keeps the backup of the instance that becomes its primary"));
             }
-            None => None,
+            None => {}
         }
-    };
-    groups.into_iter().filter_map(warning).collect()
+    }
+    Ok(warnings)
 }
 
 /// A folder is replaced with all that is inside, also with the files that were unpacked there for another slot.

@@ -15,8 +15,6 @@ use std::time::Duration;
 const ADDRESSES_MAX: usize = 16;
 /// Interval at which changes by hand are noticed. Providers limit the requests of an hour.
 const CHECK: Duration = Duration::from_secs(3_600);
-/// The same for a name that points only elsewhere, which a user may be about to hand over.
-const CHECK_FOREIGN: Duration = Duration::from_secs(300);
 const OBSERVE: Duration = Duration::from_secs(60);
 const RETRY: Backoff = Backoff::secs(2, 300);
 
@@ -102,7 +100,7 @@ impl Change {
             stale: stale(&published, record, targets),
             visible_at: if is_new { now.after(settings.wait.0) } else { record.visible_at },
             inputs: Some(targets.digest()),
-            check_at: now.after(if owned.is_empty() { CHECK_FOREIGN } else { CHECK }),
+            check_at: now.after(CHECK),
             alias: self.existing.alias.clone(),
             settings: Some(Digest::of_json(&targets.settings)),
             ttls: self.ttls(record, &published, settings),

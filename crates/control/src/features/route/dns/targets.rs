@@ -2,6 +2,7 @@
 
 use crate::features::route::{Readiness, lost_nodes, readiness, settings};
 use crate::features::{network, pool};
+use regrow_model::is_private_address;
 use regrow_model::proxy::DnsName;
 use regrow_model::spec::{DnsProvider, Proxy, PublicDns};
 use regrow_model::{Digest, Name, View};
@@ -37,7 +38,7 @@ impl Targets {
         for node in view.nodes.keys().chain(agents) {
             let addresses = addresses_of(view, &proxy, node);
             targets.known.extend(&addresses);
-            let publishable = addresses.into_iter().filter(|address| allows_private || !is_private(*address));
+            let publishable = addresses.into_iter().filter(|address| allows_private || !is_private_address(*address));
             match readiness(view, node) {
                 Readiness::Ready => {
                     targets.has_ready_node = true;
@@ -67,7 +68,7 @@ impl Targets {
         for (address, state, node) in pool::floating_addresses(view) {
             self.has_ready_node |= state == Readiness::Ready;
             match state {
-                _ if is_private(address) && !allows_private => {}
+                _ if is_private_address(address) && !allows_private => {}
                 Readiness::Ready => _ = self.ready.insert(address),
                 Readiness::Unconfirmed => _ = self.unconfirmed.insert(address),
                 Readiness::Out => {
@@ -98,15 +99,4 @@ pub fn addresses_of(view: &View, proxy: &Proxy, node: &Name) -> Vec<IpAddr> {
     }
     let listener = proxy.address.filter(|address| !address.is_unspecified());
     listener.or_else(|| network::public_address(view, node)).into_iter().collect()
-}
-
-fn is_private(address: IpAddr) -> bool {
-    match address {
-        IpAddr::V4(ip) => {
-            // Source: RFC 6598. Carriers and Tailscale use it.
-            let is_shared = ip.octets()[0] == 100 && (64..128).contains(&ip.octets()[1]);
-            ip.is_private() || ip.is_loopback() || ip.is_link_local() || is_shared
-        }
-        IpAddr::V6(ip) => ip.is_loopback() || ip.is_unique_local() || ip.is_unicast_link_local(),
-    }
 }

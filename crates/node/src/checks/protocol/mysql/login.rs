@@ -4,6 +4,7 @@ use super::plugin::Plugin;
 use super::session::Session;
 use super::{DEFAULT_USER, Error};
 use crate::checks::protocol::Endpoint;
+use crate::checks::protocol::connection::Encryption;
 use bytes::{Buf, BufMut};
 use regrow_text::Secret;
 
@@ -32,17 +33,17 @@ struct Greeting {
     plugin: Plugin,
 }
 
-/// Connects and authenticates. `encrypt`: whether TLS is required.
+/// Connects and authenticates.
 pub(in crate::checks::protocol) async fn log_in(
     endpoint: Endpoint<'_>,
     user: &str,
     password: Option<&Secret>,
-    encrypt: bool,
+    encryption: Encryption,
 ) -> Result<Session, Error> {
     let password = password.map_or("", Secret::expose).as_bytes();
     let mut session = Session::open(endpoint).await?;
     let greeting = Greeting::parse(&session.receive().await?).ok_or(Error::Malformed)?;
-    if encrypt && !greeting.offers_tls {
+    if encryption.is_required && !greeting.offers_tls {
         // Completes the handshake without the credentials.
         if authenticate(&mut session, &greeting, DEFAULT_USER, b"").await.is_ok() {
             session.close().await;
@@ -51,9 +52,9 @@ pub(in crate::checks::protocol) async fn log_in(
     }
     // After a restart, `caching_sha2_password` needs the password itself.
     let may_send_password = greeting.plugin == Plugin::CachingSha2 && !password.is_empty();
-    if greeting.offers_tls && (encrypt || may_send_password) {
+    if greeting.offers_tls && (encryption.is_required || may_send_password) {
         session.send(&response_header(true)).await?;
-        session = session.start_tls(endpoint.host).await?;
+        session = session.start_tls(endpoint.host, encryption).await?;
     }
     authenticate(&mut session, &greeting, user, password).await?;
     Ok(session)

@@ -12,6 +12,7 @@ mod session;
 pub(super) use login::log_in;
 
 use super::Endpoint;
+use crate::checks::protocol::connection::Encryption;
 use regrow_model::spec::protocol::Mysql;
 use regrow_text::Secret;
 use std::fmt;
@@ -39,7 +40,8 @@ pub(super) async fn check(
     password: Option<&Secret>,
 ) -> Result<String, String> {
     let user = options.user.as_deref().unwrap_or(DEFAULT_USER);
-    match log_in(endpoint, user, password, options.encrypt).await {
+    let encryption = Encryption { is_required: options.encrypt, skip_verify: options.skip_verify };
+    match log_in(endpoint, user, password, encryption).await {
         Ok(session) => {
             session.close().await;
             Ok(format!("MySQL accepts the login of `{user}`"))

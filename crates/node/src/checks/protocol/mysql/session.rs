@@ -3,8 +3,8 @@
 use super::Error;
 use crate::checks::protocol::Endpoint;
 use crate::checks::protocol::connection::Connection;
+use crate::checks::protocol::connection::Encryption;
 use bytes::{Buf, BufMut, Bytes};
-use regrow_http::tls::{Tls, Trust};
 use std::collections::BTreeMap;
 
 // The first byte of a payload.
@@ -43,9 +43,8 @@ impl Session {
         Ok(Session { connection: Connection::open(endpoint).await.map_err(Error::Connection)?, sequence: 0 })
     }
 
-    /// Accepts any certificate: to refuse one would interrupt the handshake.
-    pub(super) async fn start_tls(self, host: &str) -> Result<Session, Error> {
-        let connection = self.connection.start_tls(host, Tls::new(Trust::Any)).await.map_err(Error::Connection)?;
+    pub(super) async fn start_tls(self, host: &str, encryption: Encryption) -> Result<Session, Error> {
+        let connection = self.connection.start_database_tls(host, encryption).await.map_err(Error::Connection)?;
         Ok(Session { connection, sequence: self.sequence })
     }
 

@@ -135,7 +135,14 @@ impl Restore {
         programs::fetch(&candidates, &packages).await?;
         checked.open_firewalls().await?;
 
-        let request = ClusterRestore { source, backup: backup.clone(), new_name: is_drill.then_some(context.name) };
+        let revoked_tokens =
+            lost.search.newest.iter().flat_map(|newest| newest.manifest.revoked_tokens.clone()).collect();
+        let request = ClusterRestore {
+            source,
+            backup: backup.clone(),
+            revoked_tokens,
+            new_name: is_drill.then_some(context.name),
+        };
         destination.forget_lost_nodes()?;
         let (nodes, mut failures) =
             setup::all(&candidates, &destination, &packages, network, FirstStore::Restored(&request)).await;

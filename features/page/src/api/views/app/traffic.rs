@@ -63,9 +63,10 @@ pub(super) async fn section(AppSources { pages, viewer, app, status, .. }: AppSo
 impl Charts<'_> {
     fn render(&self) -> Markup {
         let mut all = Counts::default();
-        self.history.steps.iter().for_each(|counts| all += *counts);
+        self.history.steps.iter().for_each(|counts| all += counts);
         let step = self.step_name;
-        let mean_ms = |counts: &Counts| counts.response_ms as f64 / counts.requests.max(1) as f64;
+        let percentiles = [50, 95, 99].map(|percent| format!("p{percent} {}", all.latencies.percentile(percent)));
+        let slow_ms = |counts: &Counts| counts.latencies.percentile_ms(95).map_or(0.0, f64::from);
         html! {
             @for (node, why) in &self.history.missing {
                 p.notice.warning { "The traffic of node " (node) " is missing: " (sentence(why)) }
@@ -73,12 +74,12 @@ impl Charts<'_> {
             div.traffic {
                 (self.chart("changing", &format!("Requests per {step}"), format!("{} in total", all.requests), |counts| counts.requests as f64))
                 (self.chart("bad", &format!("Errors per {step}"), format!("{} in total", all.errors), |counts| counts.errors as f64))
-                (self.chart("good", "Mean latency in ms", all.latency(), mean_ms))
+                (self.chart("good", "p95 in ms", percentiles.join(", "), slow_ms))
             }
             p.legend {
                 span { "┊ marks a release." }
                 span { "An error is a status of 500 or above, or no response." }
-                span { "Latency is a moving mean of each instance's last 1,024 requests." }
+                span { "p95 is the time within which 95 % of the responses began." }
             }
         }
     }

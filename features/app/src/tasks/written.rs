@@ -1,0 +1,174 @@
+//! Finds the files that an app has written on this node, and that its next release would drop.
+
+use crate::client::written::RunningTree;
+use crate::client::{DeployFolder, FileError};
+use crate::context::Context;
+use crate::decide::written::{counts_in_container, path_to_keep, serving_since};
+use regrow_agent::{Agent, Ticker};
+use regrow_control::features::app::Deploy;
+use regrow_model::app::{Release, Rollout};
+use regrow_model::container::RunningContainer;
+use regrow_model::spec::Provider;
+use regrow_model::{Definition, Digest, Handle, Kind, Name, Ref, Time, View, Workload};
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::path::PathBuf;
+use std::time::Duration;
+
+/// The least time between two looks at the instances, and the most.
+pub(crate) const GAP: Duration = Duration::from_millis(500);
+pub(crate) const PERIOD: Duration = Duration::from_secs(60);
+
+/// The paths that a node reports.
+const REPORTED_MAX: usize = 10;
+const PATH_BYTES_MAX: usize = 100;
+const DOCKER_WAIT_MAX: Duration = Duration::from_secs(20);
+/// It stands in the place of paths. A confirmation of it counts for one release.
+const NOT_LISTED: &str = "(perhaps: Docker has not listed a container's files)";
+
+/// The first instance of a release on this node that has begun to serve.
+#[derive(Clone, Copy, PartialEq)]
+struct Start {
+    serving_since: Time,
+    is_unconfined: bool,
+}
+
+#[derive(Default)]
+struct ContainerFiles {
+    paths: BTreeSet<String>,
+    /// Docker has not answered for a container.
+    is_incomplete: bool,
+}
+
+struct LocalInstance {
+    has_service: bool,
+    serving_since: Option<Time>,
+    is_unconfined: bool,
+}
+
+/// Notes what each release writes while it starts.
+pub(crate) async fn note_starts(agent: Agent, mut ticker: Ticker) {
+    let mut noted = BTreeMap::new();
+    while let Ok(starts) = agent.inspect(|reconciler| starts(reconciler.view(), reconciler.node())).await {
+        for (folder, start) in starts.clone().into_iter().filter(|(folder, start)| noted.get(folder) != Some(start)) {
+            let Start { serving_since, is_unconfined } = start;
+            let note = move || RunningTree { folder: &folder, is_unconfined }.note_start(serving_since);
+            // Without that list, all written files count.
+            ticker.report(&crate::client::pipe::blocking(note).await);
+        }
+        noted = starts;
+        ticker.tick().await;
+    }
+}
+
+/// The first paths that the rollout of an app would drop.
+pub(super) async fn search(
+    context: &Context,
+    deploy: Deploy<'_>,
+    rollout: &Rollout,
+) -> Result<BTreeSet<String>, FileError> {
+    let Some(coming) = deploy.release(rollout.release) else { return Ok(BTreeSet::new()) };
+    let mut found = in_trees(deploy, coming).await?;
+    let ContainerFiles { paths, is_incomplete } = in_containers(&context.agent, deploy, coming).await;
+    found.extend(paths);
+    let shown = found.iter().map(|path| regrow_text::truncated(&path.replace(char::is_control, "?"), PATH_BYTES_MAX));
+    let mut wanted = shown.filter(|path| !deploy.state.disposable.contains(path));
+    let mut reported = BTreeSet::from_iter(wanted.by_ref().take(REPORTED_MAX));
+    let further = wanted.count();
+    reported.extend((further > 0).then(|| format!("({further} paths besides these)")));
+    reported.extend(is_incomplete.then(|| NOT_LISTED.to_owned()));
+    Ok(reported)
+}
+
+async fn in_trees(deploy: Deploy<'_>, coming: &Release) -> Result<BTreeSet<String>, FileError> {
+    let tree_of = |release: &Release, group: &Ref| Some(release.get(group)?.files.as_ref()?.tree);
+    let mut left = BTreeMap::<Digest, bool>::new();
+    for (name, group) in deploy.current().own_groups().filter(|(_, group)| group.provider == Provider::Process) {
+        let object = Ref::new(Kind::Group, name);
+        if let Some(tree) = tree_of(deploy.current(), &object).filter(|tree| Some(*tree) != tree_of(coming, &object)) {
+            *left.entry(tree).or_default() |= group.app_sandbox.is_none();
+        }
+    }
+    if left.is_empty() {
+        return Ok(BTreeSet::new());
+    }
+    let wanted = deploy.wanted.clone();
+    let coming = coming.trees().collect();
+    let search = move || {
+        let app = DeployFolder::open(&wanted)?;
+        let mut found = BTreeSet::new();
+        for (tree, is_unconfined) in left {
+            found.extend(RunningTree { folder: &app.tree(tree), is_unconfined }.dropped_by(&app, &coming)?);
+        }
+        Ok(found)
+    };
+    tokio::task::spawn_blocking(search).await.map_err(io::Error::from)?
+}
+
+async fn in_containers(agent: &Agent, deploy: Deploy<'_>, coming: &Release) -> ContainerFiles {
+    let is_replaced = |object: &Ref| match [deploy.current(), coming].map(|release| release.get(object)) {
+        [Some(old), Some(new)] => without_size(&old.definition) != without_size(&new.definition),
+        [old, _] => old.is_some(),
+    };
+    let touched = deploy.touched(coming).into_iter().filter(|object| object.kind == Kind::Group && is_replaced(object));
+    let groups: BTreeSet<Name> = touched.map(|object| object.name).collect();
+    let running = agent.inspect(move |reconciler| containers(reconciler.view(), reconciler.node(), &groups)).await;
+    let mut found = ContainerFiles::default();
+    for (container, serving_since) in running.unwrap_or_default() {
+        let listing = agent.world.containers().written_files(container, counts_in_container);
+        let Ok(Ok(changes)) = tokio::time::timeout(DOCKER_WAIT_MAX, listing).await else {
+            found.is_incomplete = true;
+            break;
+        };
+        let written = changes.files.iter().filter(|(_, at)| *at >= serving_since);
+        found
+            .paths
+            .extend(written.map(|(file, _)| path_to_keep(file, |folder| changes.added.contains(folder)).to_owned()));
+    }
+    found
+}
+
+/// A new size replaces no instance.
+fn without_size(definition: &Definition) -> Definition {
+    let mut definition = definition.clone();
+    if let Definition::Group { spec, .. } = &mut definition {
+        spec.size = 0;
+    }
+    definition
+}
+
+fn containers(view: &View, node: &Name, groups: &BTreeSet<Name>) -> Vec<(RunningContainer, Time)> {
+    let ids = view.assignments.ids_on(node).filter(|id| groups.contains(&id.group));
+    let running = ids.filter_map(|id| match view.instances.get(id)?.handle? {
+        Handle::Docker(container) => Some((container, serving_since(view, id)?)),
+        Handle::Process(_) => None,
+    });
+    running.collect()
+}
+
+/// By the folder of each release.
+fn starts(view: &View, node: &Name) -> BTreeMap<PathBuf, Start> {
+    let mut releases = BTreeMap::<PathBuf, Vec<LocalInstance>>::new();
+    for (id, assignment) in view.assignments.on(node) {
+        let Workload::Process(process) = &assignment.workload else { continue };
+        let Some(group) = view.groups.get(&id.group).filter(|group| !group.spec.once) else { continue };
+        let Some(release) = regrow_node::release::Release::around(&process.directory) else { continue };
+        let has_started = view.instances.get(id).is_some_and(|seen| seen.incarnation == assignment.incarnation);
+        releases.entry(release.folder().to_owned()).or_default().push(LocalInstance {
+            has_service: group.spec.service.is_some(),
+            serving_since: if has_started { serving_since(view, id) } else { None },
+            is_unconfined: process.sandbox.is_none(),
+        });
+    }
+    releases.into_iter().filter_map(|(folder, instances)| Some((folder, Start::of(&instances)?))).collect()
+}
+
+impl Start {
+    /// A worker is ready at once, so it counts only where no instance of the release gets requests.
+    fn of(instances: &[LocalInstance]) -> Option<Start> {
+        let has_service = instances.iter().any(|instance| instance.has_service);
+        let deciding = instances.iter().filter(|instance| instance.has_service == has_service);
+        let serving_since = deciding.filter_map(|instance| instance.serving_since).min()?;
+        Some(Start { serving_since, is_unconfined: instances.iter().any(|instance| instance.is_unconfined) })
+    }
+}
