@@ -43,11 +43,11 @@ echo '{app: wiki, groups: {web: {provider: docker, image: base}}}' >wiki/regrow.
 has 'volume /data.*`volumes: .*`tmpfs: \[/data\]`' exits 2 plan wiki
 
 echo "--- a file that a container has written outside its volume"
-regrow shell --app notes web -- /busybox sh -c '/busybox mkdir /scans; echo scan >/scans/first'
+regrow shell --in notes-web-0 -- /busybox sh -c '/busybox mkdir /scans; echo scan >/scans/first'
 cp notes/Dockerfile Dockerfile.kept
 echo 'ENV MODE=next' >>notes/Dockerfile
 has 'would drop files that the app has written.*/scans on n1' exits 1 regrow deploy -C notes --build local
-regrow shell --app notes web -- /busybox rm -r /scans
+regrow shell --in notes-web-0 -- /busybox rm -r /scans
 mv Dockerfile.kept notes/Dockerfile
 regrow deploy -C notes --build local
 
