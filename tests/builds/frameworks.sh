@@ -39,8 +39,10 @@ python_apps() {
     lacks DEBUG visit blog/unknown
     local in_django=(env -C blog regrow shell -- python manage.py shell -v 0 -c)
     "${in_django[@]}" 'User.objects.create_user("first")'
-    touch blog/changed
+    echo 'ALLOWED_HOSTS = ["*"]' >>blog/blog/settings.py
+    write blog/Procfile 'web: gunicorn blog.wsgi'
     regrow deploy -C blog
+    has 'resource was not found' visit blog/unknown
     is 'first 12' "${in_django[@]}" 'import sys; print(User.objects.get(), sys.version_info[1])'
 
     # With a native extension, and a database that is shipped.
@@ -89,11 +91,14 @@ other_apps() {
     write wiki/.htaccess '<FilesMatch "^notes\.">' 'Require all denied' '</FilesMatch>' 'RewriteRule ^old/kept - [L]' 'RewriteRule ^old/ - [F,L]'
     write 'wiki/my data/open/.htaccess' 'Require all granted'
     write 'wiki/my data/.htaccess' $'Deny from all\r' '<Files *.png>' 'Allow from all' '</Files>'
-    denied=(notes.txt old/a.txt 'my data/users.json' 'my data/run.php')
-    for file in "${denied[@]}" 'my data/logo.png' 'my data/open/a.txt' old/kept.txt new/old/a.txt; do write "wiki/$file" served; done
+    write wiki/lib/.htaccess 'RewriteCond %{REQUEST_URI} \.txt$' 'RewriteCond %{REQUEST_URI} !open' 'RewriteRule .* - [F]' \
+        'RewriteCond %{HTTP_USER_AGENT} bot' 'RewriteRule .* - [F]' '<If "%{REQUEST_URI} =~ m#\.csv$#">' 'Require all denied' '</If>'
+    write wiki/cache/.htaccess 'Order allow,deny'
+    denied=(lib/a.txt lib/a.csv cache/a.png notes.txt old/a.txt 'my data/users.json' 'my data/run.php')
+    for file in "${denied[@]}" 'my data/logo.png' 'my data/open/a.txt' old/kept.txt new/old/a.txt lib/open.txt lib/a.png; do write "wiki/$file" served; done
     publish wiki
     for file in "${denied[@]}" 'my data/run.php/a.png'; do has '404 Not Found' visit "wiki/${file/ /%20}"; done
-    for file in my%20data/logo.png my%20data/open/a.txt old/kept.txt new/old/a.txt; do is served visit "wiki/$file"; done
+    for file in my%20data/logo.png my%20data/open/a.txt old/kept.txt new/old/a.txt lib/open.txt lib/a.png; do is served visit "wiki/$file"; done
     is 'on /page?id=1' visit 'wiki/page?id=1'
     has '404 Not Found' visit wiki/composer.json
 

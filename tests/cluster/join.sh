@@ -87,6 +87,8 @@ at 3 node token >planted-join
 echo '{"service": {"name": "legacy", "port": 99}}' >legacy.json
 at 3 service register legacy.json
 soon has legacy regrow service ls
+as boss token create staff --role operator >staff.token
+has 'only an admin can revoke it.*--keep-keys' exits 3 as staff node remove n3
 gossip=$(<n3/keys/gossip.key)
 has 'add --keep-tokens.*: planted, child.*certificate of n3 is revoked.*revoked: planted, child' at 3 node remove n3
 wait "$(<n3.pid)"

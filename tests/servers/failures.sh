@@ -47,16 +47,17 @@ on 3 iptables -t raw -F
 echo '--- a taken port, and a failed package'
 inside 4 systemd-run --unit squatter python3 -m http.server 2379
 soon has 2379 inside 4 ss -Hltn
-mv web/debian-12/haproxy_*.deb .
+mv web/debian-13/haproxy_*.deb .
 fails_with 3 'Left out: .*0.4: port 2379 .* is taken'
-has 'n2: failed: cannot install the package haproxy: E: Failed to fetch .* 404.*n3: ready' cat failure.log
+has 'n3: failed: cannot install the package haproxy: E: Failed to fetch .* 404' cat failure.log
+has 'n2: ready' cat failure.log
 inside 4 systemctl stop squatter
 # Another package is half configured, so each run of apt fails.
 inside 4 'mkdir -p broken/DEBIAN && cd broken/DEBIAN && printf "#!/bin/sh\nexit 1\n" | install /dev/stdin postinst &&
     printf "Package: broken\nVersion: 1\nArchitecture: all\n" >control && cd && dpkg-deb -b broken && ! dpkg -i broken.deb'
-fails_with 1 'n2: failed: cannot install the package haproxy'
+fails_with 1 'n3: failed: cannot install the package haproxy'
 has 'n4: ready' cat failure.log
-mv haproxy_*.deb web/debian-12
+mv haproxy_*.deb web/debian-13
 has 'has 3 nodes, and survives' "${create[@]}"
 
 echo '--- an older etcd'

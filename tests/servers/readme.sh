@@ -21,7 +21,7 @@ curl -fsS $WEB/release/install.sh | sh -s -- --prefix "$PWD/laptop"
 PATH=$PWD/laptop/bin:$PATH
 
 script -qec "$(readme 1)" created.log <<<yes
-has 'n2 .*etcd \(of the release\), haproxy, wg.*n3 .*\(NAT\) +regrow, etcd, haproxy' cat created.log
+has 'n2 .*etcd \(of the release\), haproxy \(of the release\), wg.*n3 .*\(NAT\) +regrow, etcd, haproxy' cat created.log
 has 'n4 .*etcd \(of the release\), haproxy \(of the release\).*n2 \(ufw\)' cat created.log
 for host in 2 3 4; do has 'Version: 3\.5\.' inside $host etcd --version; done
 copy_shop

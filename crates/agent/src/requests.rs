@@ -86,7 +86,8 @@ impl Agent {
                 Command::Replace { group, pull: true, pinned } => *pinned = self.docker().newest(group).await?,
                 &mut Command::Scale(ref group, size) => {
                     let group = group.clone();
-                    warnings = self.inspect(move |reconciler| of_scale(reconciler.view(), &group, size)).await?;
+                    let found = self.inspect(move |reconciler| of_scale(reconciler.view(), &group, size)).await?;
+                    warnings = found.map_err(|split| AgentError::Refused(split.to_string()))?;
                 }
                 Command::Move { instance, node } => {
                     let instance = instance.clone();

@@ -13,12 +13,13 @@ pub(crate) const PHP_SERVER: &str = "regrow-php";
 
 /// The launcher is the same for all apps, because a change of it restarts their databases too. It reads this file.
 const SETTINGS: &str = ".regrow-env";
-const PROGRAMS: [(&str, &str); 6] = [
+const PROGRAMS: [(&str, &str); 7] = [
     (STATIC_SERVER, include_str!("scripts/static.sh")),
     (PHP_SERVER, include_str!("scripts/php.sh")),
     ("regrow-venv-run", include_str!("scripts/venv_run.sh")),
     ("regrow-nginx", include_str!("scripts/nginx.sh")),
     ("regrow-htaccess", include_str!("scripts/htaccess.awk")),
+    ("regrow_debug_pages.py", include_str!("scripts/regrow_debug_pages.py")),
     ("regrow_django.py", include_str!("scripts/regrow_django.py")),
 ];
 

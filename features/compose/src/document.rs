@@ -85,7 +85,9 @@ pub(crate) fn translate(input: &Input<'_>, app: Option<&App<'_>>) -> Result<Tran
         notes.retain(|note| note.severity == Severity::Lost);
     }
     let command = if project.is_app { "deploy" } else { "import compose" };
+    let groups = spec["groups"].as_object().into_iter().flat_map(|groups| groups.values());
     Ok(Translation {
+        has_data: groups.flat_map(crate::volumes::of_group).any(|volume| volume.is_data()),
         spec: write::spec(&spec, &notes, command),
         notes,
         secrets: project.secrets.take(),

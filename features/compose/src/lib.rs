@@ -97,6 +97,8 @@ pub struct Translation {
     pub spec: String,
     /// The notes: first on settings that are not carried over, then on those that behave differently.
     pub notes: Vec<Note>,
+    /// A service writes to a volume, or to a folder of its node.
+    pub has_data: bool,
     /// For an app, the values of the secrets that the spec names.
     pub secrets: BTreeMap<Name, String>,
     /// For an app, the confidential arguments and the secrets of its builds.

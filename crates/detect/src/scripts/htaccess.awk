@@ -18,9 +18,22 @@ function of_glob(glob) {
 }
 
 function decide(verdict) {
+    if (path_of_if != "" && verdict == "deny") by_redirect = by_redirect rule("$uri", "~*", path_of_if, "$verdict", "deny")
     if (conditions > 0 || is_for_other_methods) return
     if (files != "") by_name = by_name rule("$name", "~", files, "$verdict", verdict)
     else if (by_folder != "deny") by_folder = verdict
+}
+
+# `Order allow,deny` denies all that its block does not allow.
+function end_block() {
+    if (denies_by_default && !allows_all) decide("deny")
+    denies_by_default = allows_all = 0
+}
+
+# A rule with conditions about the path. Where they must all match, any one is enough here.
+function conditional_denial(operator, pattern) {
+    return "set $path " (paths == "" ? "1" : "\"\"") ";\n" paths exceptions \
+        rule("$relative", operator, pattern, "$path", "${path}1") rule("$path", "=", "11", "$verdict", "deny")
 }
 
 # nginx cannot nest conditions, so a verdict is taken back for a path outside the folder.
@@ -29,6 +42,7 @@ function print_rules(rules, inside, effect) {
 }
 
 function end_file(    inside) {
+    end_block()
     if (folder == "/" && by_folder == "deny" && by_name !~ /"grant"/) {
         print ".htaccess closes the whole site, and nginx cannot check its conditions: remove it, and use the route's `password` or `allow`" >"/dev/stderr"
         has_failed = 1
@@ -45,8 +59,8 @@ FNR == 1 {
     folder = substr(FILENAME, 2, length(FILENAME) - length("..htaccess"))
     # The rules of a folder of data are beside it.
     sub(/\/\.regrow-rules\//, "/", folder)
-    conditions = is_for_other_methods = has_rewrite_condition = 0
-    files = by_folder = by_name = by_rewrite = by_redirect = ""
+    conditions = is_for_other_methods = has_rewrite_condition = is_about_visitor = 0
+    files = paths = exceptions = by_folder = by_name = by_rewrite = by_redirect = ""
     sub(/^\357\273\277/, "")
 }
 {
@@ -54,8 +68,13 @@ FNR == 1 {
     line = tolower($0)
 }
 
-line ~ /^<(if|elseif|else)[ \t>]/ { conditions++ }
-line ~ /^<\/(if|elseif|else)>/ { conditions-- }
+line ~ /^<\/?(files|limit)/ { end_block() }
+line ~ /^<(if|elseif|else)[ \t>]/ {
+    # Only a condition about the path can be checked here.
+    path_of_if = !conditions++ && match($0, /^<[^ ]+ +"%.REQUEST_URI. *=~ *m?./) ? substr($0, RLENGTH + 1) : ""
+    sub(/.i?" *>$/, "", path_of_if)
+}
+line ~ /^<\/(if|elseif|else)>/ { conditions--; path_of_if = "" }
 # The rules for GET decide who can read a file.
 line ~ /^<limit[ \t]/ { is_for_other_methods = line !~ /[ \t]get[ \t>]/ }
 line ~ /^<limitexcept[ \t]/ { is_for_other_methods = line ~ /[ \t]get[ \t>]/ }
@@ -68,25 +87,35 @@ line ~ /^<files(match)?[ \t]/ {
 }
 
 line ~ /^(deny[ \t]+from[ \t]+all|require[ \t]+(all[ \t]+denied|valid-user|user|group|local|ip|host))/ { decide("deny") }
-line ~ /^(allow[ \t]+from[ \t]+all|require[ \t]+all[ \t]+granted)/ { decide("grant") }
+line ~ /^(allow[ \t]+from[ \t]+all|require[ \t]+all[ \t]+granted)/ { allows_all = 1; decide("grant") }
+line ~ /^order[ \t]+allow[ \t]*,/ && conditions == 0 { denies_by_default = 1 }
 
 line ~ /^redirect(match)?[ \t]+(40[134]|410|gone)[ \t]/ {
     pattern = line ~ /^redirectmatch/ ? unquoted($3) : "^" literal(unquoted($3)) ($3 ~ /\/"?$/ ? "" : "(/|$)")
     by_redirect = by_redirect rule("$uri", "~", pattern, "$verdict", "deny")
 }
-line ~ /^rewritecond[ \t]/ { has_rewrite_condition = 1 }
+line ~ /^rewritecond[ \t]/ {
+    pattern = unquoted($3)
+    if (tolower($2) !~ /^%.request_uri.$/) is_about_visitor = is_about_visitor || pattern !~ /^-[dfl]$/
+    else if (sub(/^!/, "", pattern)) exceptions = exceptions rule("$uri", "~*", pattern, "$path", "")
+    else paths = paths rule("$uri", "~*", pattern, "$path", "1")
+    has_rewrite_condition = 1
+}
 line ~ /^rewriterule[ \t]/ {
     flags = tolower($4)
     # Some apps deny a path by sending it to a page that does not exist.
     is_denial = flags ~ /[[,](f|forbidden|g|gone|r=40[134])[],]/ || $3 == "error"
     is_exception = $3 == "-" && flags ~ /[[,](l|last|end)[],]/
+    pattern = unquoted($2)
+    operator = (sub(/^!/, "", pattern) ? "!~" : "~") (flags ~ /[[,](nc|nocase)[],]/ ? "*" : "")
+    # For Apache the first rule that matches counts, and here the last.
     if (!has_rewrite_condition && (is_denial || is_exception)) {
-        pattern = unquoted($2)
-        operator = (sub(/^!/, "", pattern) ? "!~" : "~") (flags ~ /[[,](nc|nocase)[],]/ ? "*" : "")
-        # For Apache the first rule that matches counts, and here the last.
         by_rewrite = rule("$relative", operator, pattern, "$verdict", is_denial ? "deny" : "") by_rewrite
+    } else if (is_denial && !is_about_visitor) {
+        by_rewrite = conditional_denial(operator, pattern) by_rewrite
     }
-    has_rewrite_condition = 0
+    has_rewrite_condition = is_about_visitor = 0
+    paths = exceptions = ""
 }
 
 END {

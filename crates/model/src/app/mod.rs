@@ -17,6 +17,7 @@ mod settings;
 mod start_checks;
 mod state;
 mod tree;
+pub mod written;
 
 pub use build::{BuildRecord, LayerKind, PinnedPackage};
 pub use commit::{ArchivedCommit, BadCommitId, Commit, CommitId, CommitInfo, Source, Verdict};

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 /// Until an instance has passed once, its TCP check includes its image's `HEALTHCHECK`, and this request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StartChecks {
-    /// A request to which the previous release has responded without a server error.
+    /// A request to which the previous release has responded without an error.
     pub request: Option<SiteRequest>,
 }
 
@@ -42,7 +42,9 @@ impl SiteRequest {
     }
 
     /// Whether a status says that the site is broken. An API often has no first page, and responds with 404.
+    ///
+    /// 400 is the answer of an app that does not know its domain.
     pub fn is_error(status: u16) -> bool {
-        status >= 500
+        status >= 500 || status == 400
     }
 }

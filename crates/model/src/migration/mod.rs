@@ -15,12 +15,13 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 
 /// The prefixes of all keys that migrations read.
-pub const PREFIXES: [&str; 10] = [
+pub const PREFIXES: [&str; 11] = [
     "/regrow/access/unconfirmed",
     "/regrow/desired/cluster",
     "/regrow/desired/deploy/",
     "/regrow/desired/edition",
     "/regrow/desired/group/",
+    "/regrow/desired/machines/",
     "/regrow/desired/network",
     "/regrow/format",
     "/regrow/observed/data/",

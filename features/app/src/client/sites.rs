@@ -8,12 +8,14 @@ use regrow_control::features::app::{Deploy, sites};
 use regrow_control::features::route;
 use regrow_http::authority;
 use regrow_model::app::{App, Release, SiteRequest};
+use regrow_model::spec::CheckKind;
 use regrow_model::{Name, View};
 use regrow_node::look_request;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 const TIMEOUT: Duration = Duration::from_secs(8);
+const BAD_REQUEST: u16 = 400;
 
 /// A request through a proxy.
 struct Visit {
@@ -21,6 +23,8 @@ struct Visit {
     request: SiteRequest,
     proxy: String,
     is_only_evidence: bool,
+    /// The path of its service's HTTP check.
+    check_path: Option<String>,
 }
 
 /// The requests that the running release responds to without an error, by the service that gets them in the next one.
@@ -43,12 +47,22 @@ pub(crate) async fn working_requests(agent: &Agent, app: &Name, next: &Release) 
 pub(crate) async fn visit(agent: &Agent, app: Name) -> Result<Vec<SiteResponse>, AgentError> {
     let node = agent.node.clone();
     let visits = agent.report(move |snapshot| visits(&snapshot.view, &app, &node)).await?;
-    let responses = visits.into_iter().flatten().map(|Visit { route, request, proxy, is_only_evidence }| async move {
-        let result = look_request(&request.to(&proxy), TIMEOUT).await.map(|(status, _)| status);
+    Ok(join_all(visits.into_iter().flatten().map(Visit::make)).await)
+}
+
+impl Visit {
+    async fn make(self) -> SiteResponse {
+        let Visit { route, request, proxy, mut is_only_evidence, check_path } = self;
+        let status_of =
+            async |request: &SiteRequest| look_request(&request.to(&proxy), TIMEOUT).await.map(|(status, _)| status);
+        let result = status_of(&request).await;
         tracing::debug!("route/{route} at {proxy} responds with {result:?}");
+        // A check that passes only without the domain says nothing about visitors.
+        if let (Ok(BAD_REQUEST), Some(path)) = (&result, check_path) {
+            is_only_evidence = status_of(&SiteRequest { path, ..request }).await == Ok(BAD_REQUEST);
+        }
         SiteResponse { route, status: result.clone().ok(), error: result.err(), is_only_evidence }
-    });
-    Ok(join_all(responses).await)
+    }
 }
 
 fn visits(view: &View, app: &Name, this_node: &Name) -> Option<Vec<Visit>> {
@@ -68,7 +82,12 @@ fn visits(view: &View, app: &Name, this_node: &Name) -> Option<Vec<Visit>> {
             format!("http://{}", authority(&address, settings.http))
         };
         let is_only_evidence = sites::checks_only_port(release, service);
-        Some(Visit { route: name.clone(), request, proxy, is_only_evidence })
+        let mut checks = view.services.get(service).into_iter().flat_map(|service| &service.spec.checks);
+        let check_path = checks.find_map(|check| match check.kind() {
+            CheckKind::Http(path) if path.starts_with('/') => Some(path.to_owned()),
+            _ => None,
+        });
+        Some(Visit { route: name.clone(), request, proxy, is_only_evidence, check_path })
     });
     Some(visits.collect())
 }

@@ -2,7 +2,8 @@
 
 use super::DeployFolder;
 use super::carry_over::links_to_shared;
-use crate::decide::written::{counts_in_home, is_scratch, path_to_keep};
+use crate::decide::written::path_to_keep;
+use regrow_model::app::written::{counts_in_home, is_scratch};
 use regrow_model::{Digest, Time};
 use regrow_node::durable;
 use regrow_node::release::Stamps;

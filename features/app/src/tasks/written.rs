@@ -3,16 +3,16 @@
 use crate::client::written::RunningTree;
 use crate::client::{DeployFolder, FileError};
 use crate::context::Context;
-use crate::decide::written::{counts_in_container, path_to_keep, serving_since};
+use crate::decide::written::{path_to_keep, serving_since};
 use regrow_agent::{Agent, Ticker};
 use regrow_control::features::app::Deploy;
-use regrow_model::app::{Release, Rollout};
+use regrow_model::app::{App, Release, Rollout};
 use regrow_model::container::RunningContainer;
 use regrow_model::spec::Provider;
-use regrow_model::{Definition, Digest, Handle, Kind, Name, Ref, Time, View, Workload};
+use regrow_model::{Definition, Digest, Handle, InstanceId, Kind, Name, Ref, Time, View, Workload};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// The least time between two looks at the instances, and the most.
@@ -40,16 +40,34 @@ struct ContainerFiles {
     is_incomplete: bool,
 }
 
+/// A container of an app that has begun to serve.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct ServingContainer {
+    instance: InstanceId,
+    incarnation: u64,
+    container: RunningContainer,
+    since: Time,
+}
+
 struct LocalInstance {
     has_service: bool,
     serving_since: Option<Time>,
     is_unconfined: bool,
 }
 
-/// Notes what each release writes while it starts.
+/// Notes what each release writes while it starts, and when each container has begun to serve.
 pub(crate) async fn note_starts(agent: Agent, mut ticker: Ticker) {
     let mut noted = BTreeMap::new();
-    while let Ok(starts) = agent.inspect(|reconciler| starts(reconciler.view(), reconciler.node())).await {
+    let mut kept = BTreeSet::new();
+    while let Ok((starts, serving)) =
+        agent.inspect(|it| (starts(it.view(), it.node()), containers(it.view(), it.node()))).await
+    {
+        for ServingContainer { instance, incarnation, since, .. } in &serving - &kept {
+            let agent = agent.clone();
+            let keep = move || agent.world.containers().keep_written_files(&instance, incarnation, since);
+            ticker.report(&crate::client::pipe::blocking(keep).await);
+        }
+        kept = serving;
         for (folder, start) in starts.clone().into_iter().filter(|(folder, start)| noted.get(folder) != Some(start)) {
             let Start { serving_since, is_unconfined } = start;
             let note = move || RunningTree { folder: &folder, is_unconfined }.note_start(serving_since);
@@ -111,21 +129,46 @@ async fn in_containers(agent: &Agent, deploy: Deploy<'_>, coming: &Release) -> C
         [old, _] => old.is_some(),
     };
     let touched = deploy.touched(coming).into_iter().filter(|object| object.kind == Kind::Group && is_replaced(object));
-    let groups: BTreeSet<Name> = touched.map(|object| object.name).collect();
-    let running = agent.inspect(move |reconciler| containers(reconciler.view(), reconciler.node(), &groups)).await;
+    let serving =
+        agent.inspect(|reconciler| containers(reconciler.view(), reconciler.node())).await.unwrap_or_default();
     let mut found = ContainerFiles::default();
-    for (container, serving_since) in running.unwrap_or_default() {
-        let listing = agent.world.containers().written_files(container, counts_in_container);
-        let Ok(Ok(changes)) = tokio::time::timeout(DOCKER_WAIT_MAX, listing).await else {
+    for group in touched.map(|object| object.name) {
+        let of_group = Vec::from_iter(serving.iter().filter(|serving| serving.instance.group == group));
+        let Some(paths) = written_by_group(agent, &group, &of_group).await else {
             found.is_incomplete = true;
             break;
         };
-        let written = changes.files.iter().filter(|(_, at)| *at >= serving_since);
+        let kept = if of_group.len() == 1 { volumes_for_one(deploy.current(), coming, &group) } else { Vec::new() };
         found
             .paths
-            .extend(written.map(|(file, _)| path_to_keep(file, |folder| changes.added.contains(folder)).to_owned()));
+            .extend(paths.into_iter().filter(|path| !kept.iter().any(|target| Path::new(path).starts_with(target))));
     }
     found
+}
+
+/// `None`: Docker has not answered.
+async fn written_by_group(agent: &Agent, group: &Name, serving: &[&ServingContainer]) -> Option<BTreeSet<String>> {
+    let containers = agent.world.containers();
+    let earlier = containers.served_slots(group).into_iter().map(|instance| containers.earlier_paths(&instance));
+    let mut paths = BTreeSet::from_iter(earlier.filter(|(_, are_waiting)| *are_waiting).flat_map(|(paths, _)| paths));
+    for ServingContainer { instance, container, since, .. } in serving {
+        let changes = tokio::time::timeout(DOCKER_WAIT_MAX, containers.written_files(*container)).await.ok()?.ok()?;
+        let (carried, _) = containers.earlier_paths(instance);
+        let is_carried = |file: &str| carried.iter().any(|path| Path::new(file).starts_with(path));
+        let written = changes.files.iter().filter(|(file, at)| at >= since || is_carried(file));
+        paths.extend(written.map(|(file, _)| path_to_keep(file, |folder| changes.added.contains(folder)).to_owned()));
+    }
+    Some(paths)
+}
+
+/// The paths of a group's data in the coming release, if its only instance hands its files over to them.
+fn volumes_for_one<'a>(current: &Release, coming: &'a Release, group: &Name) -> Vec<&'a str> {
+    let had_one = current.groups().any(|(name, old)| name == group && old.size == 1);
+    let new = coming.groups().filter(|(name, _)| had_one && *name == group);
+    new.flat_map(|(_, new)| &new.volumes)
+        .filter(|volume| volume.is_data())
+        .map(|volume| volume.target.as_str())
+        .collect()
 }
 
 /// A new size replaces no instance.
@@ -137,13 +180,20 @@ fn without_size(definition: &Definition) -> Definition {
     definition
 }
 
-fn containers(view: &View, node: &Name, groups: &BTreeSet<Name>) -> Vec<(RunningContainer, Time)> {
-    let ids = view.assignments.ids_on(node).filter(|id| groups.contains(&id.group));
-    let running = ids.filter_map(|id| match view.instances.get(id)?.handle? {
-        Handle::Docker(container) => Some((container, serving_since(view, id)?)),
-        Handle::Process(_) => None,
+fn containers(view: &View, node: &Name) -> BTreeSet<ServingContainer> {
+    let serving = view.assignments.ids_on(node).filter_map(|id| {
+        let instance = view.instances.get(id)?;
+        let Handle::Docker(container) = instance.handle? else { return None };
+        App::owning(view, &Ref::new(Kind::Group, &id.group))
+            .filter(|_| view.groups.get(&id.group).is_some_and(|it| !it.spec.once))?;
+        Some(ServingContainer {
+            instance: id.clone(),
+            incarnation: instance.incarnation,
+            container,
+            since: serving_since(view, id)?,
+        })
     });
-    running.collect()
+    serving.collect()
 }
 
 /// By the folder of each release.

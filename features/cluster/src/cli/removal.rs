@@ -74,7 +74,7 @@ impl Expulsion {
         let node = &self.removal.node;
         let expelled = match retry(EXPEL_MAX, async || self.ask_any().await).await {
             Ok(expelled) => expelled,
-            // Operators may remove nodes, and the authority's key may be kept off the nodes.
+            // The authority's key may be kept off the nodes.
             Err(Failure { code: Code::Refused | Code::NotFound, message }) => {
                 say_still_valid(node, &message);
                 return Ok(false);
@@ -151,7 +151,10 @@ async fn announce_tokens(client: &Client, node: &Name, policy: TokenPolicy) -> R
             let help = "--keep-tokens needs the role admin; --keep-keys revokes nothing";
             return Err(Failure::new(failure.code, format!("cannot list the tokens of {node}: {failure}\n  {help}")));
         }
-        // An operator revokes nothing.
+        Err(failure) if failure.code == Code::Refused => {
+            let help = "only an admin can revoke it; with --keep-keys it leaves, and its certificate stays valid";
+            return Err(Failure::new(failure.code, format!("cannot remove {node}: {failure}\n  {help}")));
+        }
         Err(_) => return Ok(()),
     };
     if policy == TokenPolicy::Keep {

@@ -32,6 +32,8 @@ pub(crate) struct AvailableVersions {
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Requirement {
     AtLeast(ProgramVersion),
+    /// The oldest version works, but has a fault that all later ones lack.
+    BetterThan(ProgramVersion),
     /// For a member that joins a store whose members run this version.
     Joins(ProgramVersion),
     /// For one of the first members of a store, the newest of which has this version.
@@ -64,10 +66,11 @@ impl Program {
     }
 
     pub(crate) fn oldest(self) -> Requirement {
-        Requirement::AtLeast(match self {
-            Program::Etcd => OLDEST_ETCD,
-            Program::Haproxy => OLDEST_HAPROXY,
-        })
+        match self {
+            Program::Etcd => Requirement::AtLeast(OLDEST_ETCD),
+            // With it, a response that its server cuts off looks complete over HTTP/2.
+            Program::Haproxy => Requirement::BetterThan(OLDEST_HAPROXY),
+        }
     }
 }
 
@@ -85,7 +88,7 @@ impl Requirement {
 
     fn allows(self, version: ProgramVersion) -> bool {
         match self {
-            Requirement::AtLeast(oldest) => version >= oldest,
+            Requirement::AtLeast(oldest) | Requirement::BetterThan(oldest) => version >= oldest,
             Requirement::Joins(store) => version.can_follow_etcd(store),
             // The store then runs as the older version, until its last member with that is replaced.
             Requirement::Founds(newest) => version >= OLDEST_ETCD && newest.can_follow_etcd(version),
@@ -95,6 +98,7 @@ impl Requirement {
     pub(crate) fn is_best(self, version: ProgramVersion) -> bool {
         match self {
             Requirement::AtLeast(_) => self.allows(version),
+            Requirement::BetterThan(oldest) => version > oldest,
             Requirement::Joins(same) | Requirement::Founds(same) => version == same,
         }
     }
@@ -134,7 +138,9 @@ impl fmt::Display for Unsuitable {
             None => write!(f, "its system has no package of {name}")?,
         }
         match self.requirement {
-            Requirement::AtLeast(oldest) => write!(f, ", and a node needs {oldest} or later"),
+            Requirement::AtLeast(oldest) | Requirement::BetterThan(oldest) => {
+                write!(f, ", and a node needs {oldest} or later")
+            }
             Requirement::Joins(store) => write!(f, ", and the store's members run {store}"),
             Requirement::Founds(newest) => write!(f, ", and another control node has {newest}"),
         }
@@ -164,6 +170,9 @@ mod tests {
         for (system, release, requirement, expected) in [
             ("3.4", "3.5", Program::Etcd.oldest(), Ok(Source::System)),
             ("3.3", "3.5", Program::Etcd.oldest(), Ok(Source::Release)),
+            ("2.6", "3.0", Program::Haproxy.oldest(), Ok(Source::Release)),
+            ("2.6", "", Program::Haproxy.oldest(), Ok(Source::System)),
+            ("2.8", "3.0", Program::Haproxy.oldest(), Ok(Source::System)),
             ("absent", "3.5", Program::Etcd.oldest(), Ok(Source::Release)),
             ("unknown", "3.5", Program::Etcd.oldest(), Ok(Source::Release)),
             ("unknown", "", joins, Ok(Source::System)),

@@ -62,6 +62,9 @@ pub enum DataRisk {
         "group {other}, which is not of this app, writes to {location} too; unless that is intended, rename it here"
     )]
     SharedWithOther { location: String, other: Name },
+    /// A split or a lone database that the change brings, and that no `placement` shows to be intended.
+    #[error("{new}")]
+    New { new: Box<DataRisk> },
 }
 
 /// A change would start an instance without its current data. Nothing was changed.
@@ -74,6 +77,11 @@ impl DataRisk {
         self.needs_confirmation() || matches!(self, DataRisk::Orphaned { .. })
     }
 
+    /// Marks a risk as new, unless it is among the `known` ones.
+    pub(super) fn unless_known(self, known: &[DataRisk]) -> DataRisk {
+        if known.contains(&self) { self } else { DataRisk::New { new: Box::new(self) } }
+    }
+
     /// Whether a script must confirm it too. Scripts have always removed groups without a confirmation.
     fn needs_confirmation(&self) -> bool {
         match self {
@@ -81,7 +89,8 @@ impl DataRisk {
             | DataRisk::Unused { .. }
             | DataRisk::Remounted { .. }
             | DataRisk::Returns { .. }
-            | DataRisk::Elsewhere { .. } => true,
+            | DataRisk::Elsewhere { .. }
+            | DataRisk::New { .. } => true,
             DataRisk::Orphaned { .. }
             | DataRisk::Inherited { .. }
             | DataRisk::UnknownNode

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 /// The data that the instances of a group would not share. Databases replicate their folders themselves, so only single
 /// files count, and all data of a group that serves a domain.
-pub(super) fn split_by_size(view: &View, name: &Name, group: &desired::Group, has_domain: bool) -> Vec<DataRisk> {
+fn split_by_size(view: &View, name: &Name, group: &desired::Group, has_domain: bool) -> Vec<DataRisk> {
     if group.spec.size < 2 {
         return Vec::new();
     }
@@ -18,6 +18,17 @@ pub(super) fn split_by_size(view: &View, name: &Name, group: &desired::Group, ha
     let mut locations = of_slot(view, name, group, 0);
     locations.retain(|location| (has_domain || location.kind == DataKind::File) && !is_shared(location));
     locations.into_iter().map(|location| DataRisk::Split { location: location.name }).collect()
+}
+
+/// The same for a change of the group, in which a split that is neither known nor intended is marked as new.
+pub(super) fn split_by_change(view: &View, name: &Name, group: &desired::Group, has_domain: bool) -> Vec<DataRisk> {
+    let risks = split_by_size(view, name, group, has_domain);
+    let has_own_paths = of_slot(view, name, group, 0) != of_slot(view, name, group, 1);
+    if has_own_paths || !group.spec.placement.is_default() || view.nodes.len() < 2 {
+        return risks;
+    }
+    let known = view.groups.get(name).map(|before| split_by_size(view, name, before, has_domain)).unwrap_or_default();
+    risks.into_iter().map(|risk| risk.unless_known(&known)).collect()
 }
 
 /// The groups that name the same location as another group, and may run on another node.

@@ -215,8 +215,24 @@ fn a_container_must_find_its_data_at_the_same_path() {
         let mut world = running(&groups("./data/pg:/var/pg"));
         assert_eq!(apply(&mut world, &groups(volume), false).is_err(), is_refused, "{volume}");
     }
-    let risks = apply(&mut running(""), &groups("./shop.db:/app/shop.db"), false);
+    let (mut world, lone) = (running(""), groups("./shop.db:/app/shop.db"));
+    assert!(apply(&mut world, &lone, false).is_err(), "a new one is refused");
+    apply(&mut world, &lone, true).expect("confirmed");
+    let risks = apply(&mut world, &lone.replace("v1", "v2"), false);
     assert_matches!(risks.as_deref(), Ok([DataRisk::LoneDatabase { .. }]), "{risks:?}");
+}
+
+#[test]
+fn a_new_split_is_refused_unless_it_is_intended() {
+    for (groups, is_refused) in [
+        ("web: {command: [v1], size: 2, data: [shop.db]}", true),
+        ("web: {command: [v1], size: 2, data: ['${SLOT}/shop.db']}", false),
+        ("web: {command: [v1], size: 2, data: [shop.db], placement: {nodes: [n1]}}", false),
+        ("web: {command: [v1], data: [uploads]}, worker: {command: [v1], data: [uploads]}", true),
+        ("db: {command: [v1], size: 3, data: [tables]}", false),
+    ] {
+        assert_eq!(apply(&mut running(""), groups, false).is_err(), is_refused, "{groups}");
+    }
 }
 
 #[test]

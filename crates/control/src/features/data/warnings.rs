@@ -1,16 +1,18 @@
 //! Warnings about data for the commands that have no plan.
 
-use super::split::split_by_size;
+use super::risk::DataRisk;
+use super::split::split_by_change;
 use crate::features::route::has_domain;
 use regrow_model::{InstanceId, Name, View, desired};
 
-/// The warnings about giving a group this size.
-pub fn of_scale(view: &View, name: &Name, size: u32) -> Vec<String> {
-    let Some(group) = view.groups.get(name) else { return Vec::new() };
+/// The warnings about giving a group this size. Errors: it would newly split the group's data.
+pub fn of_scale(view: &View, name: &Name, size: u32) -> Result<Vec<String>, DataRisk> {
+    let Some(group) = view.groups.get(name) else { return Ok(Vec::new()) };
     let mut scaled = desired::Group::clone(group);
     scaled.spec.size = size;
     let has_domain = has_domain(view.routes.values().map(|route| &route.spec), &scaled.spec);
-    split_by_size(view, name, &scaled, has_domain).iter().map(ToString::to_string).collect()
+    let risks = split_by_change(view, name, &scaled, has_domain).into_iter();
+    risks.map(|risk| if matches!(risk, DataRisk::New { .. }) { Err(risk) } else { Ok(risk.to_string()) }).collect()
 }
 
 /// The warnings about moving an instance to a node.

@@ -14,6 +14,8 @@ use crate::version::Runtime;
 use crate::{BuildPlan, DetectError, InstallInputs, Package, Source, Step};
 use project::Manager;
 
+/// Python runs this line of a `.pth` file at each start.
+const HIDE_DEBUG_PAGES: &str = r#"import sys; sys.path.append("/app/.regrow-bin"); import regrow_debug_pages"#;
 const PYTHON: Runtime = Runtime {
     package: "python",
     program: "python3",
@@ -91,6 +93,11 @@ pub(super) fn plan(source: &Source<'_>, usage: &Usage, plan: &mut BuildPlan) -> 
     for runner in ["poetry", "pipenv", "pdm"].into_iter().filter(|runner| usage.names(runner)) {
         plan.install
             .run(format!("[ -e .venv/bin/{runner} ] || ln -s ../../.regrow-bin/regrow-venv-run .venv/bin/{runner}"));
+    }
+    if manage_script(source).is_some() {
+        plan.install.run(format!(
+            "for site in .venv/lib/*/site-packages; do echo '{HIDE_DEBUG_PAGES}' >$site/regrow.pth; done"
+        ));
     }
     add_build(source, usage, &project, plan);
     Ok(())

@@ -6,6 +6,7 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 
 const GROUPS: &str = "/regrow/desired/group/";
+const MACHINES: &str = "/regrow/desired/machines/";
 const DEFAULT_NETWORK: &str = "/regrow/desired/network";
 /// Most objects that one line names.
 const NAMES_MAX: usize = 10;
@@ -76,6 +77,7 @@ pub(in crate::migration) fn notices(records: &Records) -> Vec<String> {
         let slots = below(records, DATA).into_iter().map(|(slot, _)| slot).filter(had_no_backup).collect();
         lines.extend(about("instance", &slots, "the data is backed up each hour, which takes room on another node"));
     }
+    lines.extend(of_safe_defaults(records, &apps));
     if ignores_primary_groups(records) {
         lines.push(
             "primary groups of LDAP give a role after the next `apply`, unless it has `primary_groups: false`"
@@ -86,6 +88,34 @@ pub(in crate::migration) fn notices(records: &Records) -> Vec<String> {
         lines.push("the `watches` in each node's folder of --services run without a confirmation".to_owned());
     }
     lines
+}
+
+fn of_safe_defaults(records: &Records, apps: &BTreeSet<&str>) -> impl Iterator<Item = String> {
+    let with_spec = |prefix, is_concerned: fn(&Value) -> bool| {
+        let found = below(records, prefix).into_iter().filter(|(_, record)| is_concerned(&record["spec"]));
+        BTreeSet::from_iter(found.map(|(name, _)| name))
+    };
+    let copies = with_spec(DEPLOYS, |spec| !spec["copy"].is_null());
+    let machines = with_spec(MACHINES, |spec| spec["join"].is_object() && spec["join"]["store"].is_null());
+    let databases = with_spec(GROUPS, |spec| {
+        let image = spec["image"].as_str().unwrap_or_default();
+        spec["backup"].is_null() && ["mongo:", "elasticsearch", "opensearch"].iter().any(|name| image.contains(name))
+    });
+    let lines = [
+        about(
+            "deploy",
+            apps,
+            "a release is refused if it would drop files that the app has written outside its `data`",
+        ),
+        about(
+            "deploy",
+            &copies,
+            "from its next release on, it has only those secret files and schedules that `copies` names",
+        ),
+        about("group", &machines, "its new machines are workers, unless you add `control: true` to `join`"),
+        about("group", &databases, "its backups fail until you set `backup: stop`, or a `backup.command` with a dump"),
+    ];
+    lines.into_iter().flatten()
 }
 
 /// Those of the cluster's spec that run as the agent's user.

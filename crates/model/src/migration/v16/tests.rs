@@ -21,6 +21,7 @@ fn store() -> Records {
         "observed/deploy/blog": {"current": {"release": "a"}},
         "desired/group/blog": {"spec": {"port": 8080}},
         "desired/group/door": {"spec": {"port": 80, "user": "haproxy"}},
+        "desired/machines/spot": {"spec": {"join": {}}},
         "observed/release/blog/a": {"objects": {"group/blog": group(json!({}))}},
         "desired/deploy/wiki": {"source": "folder", "spec": {}},
         "observed/release/wiki/a": {"objects": {"group/wiki-web": web}, "settings": {"edition": 2, "rules": {}}},
@@ -108,6 +109,7 @@ fn a_notice_names_only_the_objects_that_it_concerns() {
         "\ngroup/door: after the next `apply`, only nodes",
         "\ninstance/gone-0: the data is backed up",
         "`watches`",
+        "\ngroup/spot: its new machines are workers",
     ] {
         assert!(all.contains(expected), "{all}");
     }

@@ -6,6 +6,7 @@ use crate::blocking;
 use bollard::models::ChangeType;
 use bollard::query_parameters::InspectContainerOptions;
 use regrow_model::Time;
+use regrow_model::app::written::counts_in_container;
 use regrow_model::container::RunningContainer;
 use regrow_model::observed::WorldError;
 use std::collections::BTreeSet;
@@ -29,16 +30,12 @@ impl Containers {
         inspected.size_rw?.try_into().ok()
     }
 
-    /// A container that has ended has no changes. `is_wanted`: whether to look at a path.
-    pub async fn written_files(
-        &self,
-        container: RunningContainer,
-        is_wanted: fn(&str) -> bool,
-    ) -> Result<ContainerChanges, WorldError> {
+    /// A container that has ended has no changes.
+    pub async fn written_files(&self, container: RunningContainer) -> Result<ContainerChanges, WorldError> {
         let client = self.engine.client().await?;
         let listed = client.container_changes(&container.id.to_string()).await;
         let mut listed = found("cannot list the files of a container", listed)?.flatten().unwrap_or_default();
-        listed.retain(|change| change.kind != ChangeType::_2 && is_wanted(&change.path));
+        listed.retain(|change| change.kind != ChangeType::_2 && counts_in_container(&change.path));
         blocking(move || {
             let mut changes = ContainerChanges::default();
             for change in listed {

@@ -20,7 +20,7 @@ impl Containers {
             }
             let _slot = self.lock(&instance).await;
             if !is_watched()
-                && let Err(error) = stop_and_remove(&client, &id).await
+                && let Err(error) = self.stop_and_remove(&client, &instance, &id).await
             {
                 tracing::warn!("{instance}: {error}");
             }
@@ -30,7 +30,19 @@ impl Containers {
     /// Stops and removes all containers of a slot. The caller has its lock.
     pub(super) async fn clear_slot(&self, client: &Docker, instance: &InstanceId) -> Result<(), WorldError> {
         for (_, id) in self.listed(client, Some(instance)).await? {
-            stop_and_remove(client, &id).await?;
+            self.stop_and_remove(client, instance, &id).await?;
+        }
+        Ok(())
+    }
+
+    async fn stop_and_remove(&self, client: &Docker, instance: &InstanceId, id: &str) -> Result<(), WorldError> {
+        // With Docker's grace of 10 s. If that fails, the removal kills it.
+        let stopped = client.stop_container(id, None).await;
+        self.save_written(client, instance, id).await?;
+        match remove(client, id).await {
+            // One that does not run is in nobody's way.
+            Err(error) if stopped.is_ok() => tracing::warn!("{error}"),
+            removed => removed?,
         }
         Ok(())
     }
@@ -67,15 +79,4 @@ pub(super) async fn remove(client: &Docker, container: &str) -> Result<(), World
         }
         _ => Ok(()),
     }
-}
-
-async fn stop_and_remove(client: &Docker, id: &str) -> Result<(), WorldError> {
-    // With Docker's grace of 10 s. If that fails, the removal kills it.
-    let stopped = client.stop_container(id, None).await;
-    match remove(client, id).await {
-        // One that does not run is in nobody's way.
-        Err(error) if stopped.is_ok() => tracing::warn!("{error}"),
-        removed => removed?,
-    }
-    Ok(())
 }

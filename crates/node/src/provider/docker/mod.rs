@@ -33,6 +33,8 @@ mod start;
 mod stop;
 mod volume;
 mod watch;
+mod written;
+mod written_archive;
 
 pub use archive::SavedImage;
 pub use changes::ContainerChanges;

@@ -107,8 +107,12 @@ impl Containers {
         output::note(&folder, state, &format!("{instance} {exit}"));
         // If this fails, the next agent says that it does not know how the container ended.
         let _ = record::write(&folder, &State { exit: Some(exit.clone()), ..state.clone() });
-        let removal = async { leftovers::remove(&self.engine.client().await?, &streams.container).await };
-        // If this fails, the container is a leftover.
+        let removal = async {
+            let client = self.engine.client().await?;
+            self.save_written(&client, instance, &streams.container).await?;
+            leftovers::remove(&client, &streams.container).await
+        };
+        // If this fails or takes too long, the container is a leftover.
         let _ = tokio::time::timeout(DOCKER_WAIT_MAX, removal).await;
         exit
     }

@@ -44,7 +44,7 @@ impl Command {
             Command::Redis(command) => runtime.block_on(command.run(target)),
             Command::Image(command) => finish(runtime.block_on(command.run(target))),
             Command::Feature(command) => finish(runtime.block_on(command.run(target))),
-            Command::Import(command) => finish(command.run()),
+            Command::Import(command) => finish(runtime.block_on(command.run(target))),
             Command::Example(command) => finish(command.run()),
         }
     }

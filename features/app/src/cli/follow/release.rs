@@ -337,7 +337,7 @@ impl Follower<'_> {
             };
             let finding = format!("{url} responds with status {status}; {advice}");
             // An API with a check of its own may refuse a request without parameters.
-            let is_broken = SiteRequest::is_error(status) && self.purpose == Purpose::Deploy;
+            let is_broken = status >= 500 && self.purpose == Purpose::Deploy;
             if is_only_evidence || is_broken {
                 return Some(finding);
             }

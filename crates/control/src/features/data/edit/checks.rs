@@ -96,7 +96,9 @@ impl DataEdit<'_> {
 
     pub(super) fn check_mounts(&mut self, name: &Name) {
         let Some(after) = self.after(name) else { return };
-        let mut risks = mounts::lone_databases(self.view, name, after);
+        let known = self.before(name).map(|before| mounts::lone_databases(self.view, name, before)).unwrap_or_default();
+        let lone = mounts::lone_databases(self.view, name, after).into_iter();
+        let mut risks = Vec::from_iter(lone.map(|risk| risk.unless_known(&known)));
         if let Some(before) = self.before(name) {
             let slots = self.records.keys().filter(|id| id.group == *name);
             risks.extend(slots.flat_map(|id| mounts::remounted(self.view, id, before, after)));
@@ -112,10 +114,14 @@ impl DataEdit<'_> {
         let routes: Vec<&spec::Route> = self.view.routes.values().map(|route| &route.spec).chain(new_routes).collect();
         for name in &self.changed {
             let Some(group) = self.after(name).filter(|group| group.spec.has_data()) else { continue };
-            let risks = split::split_by_size(self.view, name, group, has_domain(routes.iter().copied(), &group.spec));
+            let risks = split::split_by_change(self.view, name, group, has_domain(routes.iter().copied(), &group.spec));
             self.risks.entry(Name::clone(name)).or_default().extend(risks);
         }
+        let before = self.view.groups.iter().map(|(name, group)| (name, &*group.value)).collect();
+        let known = Vec::from_iter(split::split_between_groups(self.view, &before).into_iter().map(|(_, risk)| risk));
         for (name, risk) in split::split_between_groups(self.view, &self.groups) {
+            let is_intended = self.after(&name).is_some_and(|group| !group.spec.placement.is_default());
+            let risk = if is_intended { risk } else { risk.unless_known(&known) };
             self.risks.entry(name).or_default().push(risk);
         }
     }

@@ -4,8 +4,13 @@ use super::folder_of;
 use clap::Args;
 use regrow_client::exit::{Code, Failure, plain, print, say};
 use regrow_client::imported::{absolute, environment, read_if_present, write_new};
+use regrow_client::target::Target;
 use regrow_compose::{FILE_NAMES, Input, Severity};
+use regrow_control::status::Status;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+const STATUS_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// Translate a Compose file into a spec
 ///
@@ -40,7 +45,7 @@ pub(super) struct Compose {
 }
 
 impl Compose {
-    pub(super) fn run(self) -> Result<(), Failure> {
+    pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
         let file = self.file.or_else(|| FILE_NAMES.into_iter().map(PathBuf::from).find(|path| path.exists()));
         let file = file.ok_or_else(|| {
             Failure::usage("there is no Compose file in this folder\n  name one: regrow import compose FILE")
@@ -63,6 +68,12 @@ impl Compose {
             let why: Vec<String> = error.to_string().lines().map(plain).collect();
             Failure::usage(format!("cannot import {}: {}", file.display(), why.join("\n")))
         })?;
+        if self.node.is_none() && translation.has_data && has_several_nodes(target).await {
+            let hint = "name the one that has them, with --node NAME";
+            return Err(Failure::usage(format!(
+                "on another node, its services would start without their volumes\n  {hint}"
+            )));
+        }
         let written = if self.strict && translation.notes.iter().any(|note| note.severity == Severity::Lost) {
             let message =
                 "some settings are not carried over; nothing was written\n  change them, or leave out --strict";
@@ -76,4 +87,11 @@ impl Compose {
         }
         written
     }
+}
+
+/// The command also works without a cluster.
+async fn has_several_nodes(target: &Target) -> bool {
+    let Ok(client) = target.client() else { return false };
+    let status = tokio::time::timeout(STATUS_WAIT_MAX, client.get::<Status>("/api/status")).await;
+    status.is_ok_and(|status| status.is_ok_and(|status| status.nodes.len() > 1))
 }

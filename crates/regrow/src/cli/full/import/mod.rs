@@ -2,6 +2,7 @@ mod compose;
 
 use clap::{Args, Subcommand};
 use regrow_client::exit::Failure;
+use regrow_client::target::Target;
 use std::path::Path;
 
 /// Translate a Compose file or confd's files into a spec
@@ -18,9 +19,9 @@ enum Format {
 }
 
 impl Import {
-    pub(super) fn run(self) -> Result<(), Failure> {
+    pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
         match self.format {
-            Format::Compose(compose) => compose.run(),
+            Format::Compose(compose) => compose.run(target).await,
             Format::Confd(confd) => confd.run(),
         }
     }
