@@ -161,3 +161,9 @@ fn a_few_slow_requests_show_in_the_percentiles() {
     needs!(SCRIPT, "busybox", "haproxy");
     run("apps/latency.sh", 1, &[], &[]);
 }
+
+#[test]
+fn a_container_keeps_the_files_that_it_has_written() {
+    needs!(SCRIPT, DOCKER, "busybox", "haproxy");
+    run("apps/container_files.sh", 1, &[], &[]);
+}

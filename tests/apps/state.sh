@@ -42,21 +42,6 @@ mkdir wiki
 echo '{app: wiki, groups: {web: {provider: docker, image: base}}}' >wiki/regrow.yaml
 has 'volume /data.*`volumes: .*`tmpfs: \[/data\]`' exits 2 plan wiki
 
-echo "--- a file that a container has written outside its volume"
-in_notes() { regrow shell --in notes-web-0 -- /busybox "$@"; }
-# An archive has whole seconds, and the files of the first one count as those of the start.
-in_notes sh -c '/busybox sleep 1; /busybox mkdir /scans; echo scan >/scans/first; /busybox chown 7 /scans/first'
-regrow restart --app notes
-soon is scan in_notes cat /scans/first
-docker kill "$(docker ps -q --filter label=regrow.instance=notes-web-0)"
-soon is 7 in_notes stat -c %u /scans/first
-echo 'ENV MODE=next' >>notes/Dockerfile
-has 'would drop files that the app has written.*/scans on n1' exits 1 regrow deploy -C notes --build local
-regrow deploy -C notes --build local --print | sed 's|"notes-web-data:/data"|&, "scans:/scans"|' >notes/regrow.yaml
-regrow deploy -C notes --build local
-is scan in_notes cat /scans/first
-is scan cat "$(docker volume inspect notes-scans --format '{{.Mountpoint}}')/first"
-
 echo "--- without the cache, each build has a new id"
 cat >bin/docker <<END
 #!/bin/bash

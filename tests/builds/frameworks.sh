@@ -43,6 +43,7 @@ python_apps() {
     write blog/Procfile 'web: gunicorn blog.wsgi'
     regrow deploy -C blog
     has 'resource was not found' visit blog/unknown
+    lacks 'Reason given' visit blog/admin/login/ -d forged=1
     is 'first 12' "${in_django[@]}" 'import sys; print(User.objects.get(), sys.version_info[1])'
 
     # With a native extension, and a database that is shipped.
@@ -93,7 +94,8 @@ other_apps() {
     write 'wiki/my data/.htaccess' $'Deny from all\r' '<Files *.png>' 'Allow from all' '</Files>'
     write wiki/lib/.htaccess 'RewriteCond %{REQUEST_URI} \.txt$' 'RewriteCond %{REQUEST_URI} !open' 'RewriteRule .* - [F]' \
         'RewriteCond %{HTTP_USER_AGENT} bot' 'RewriteRule .* - [F]' '<If "%{REQUEST_URI} =~ m#\.csv$#">' 'Require all denied' '</If>'
-    write wiki/cache/.htaccess 'Order allow,deny'
+    write wiki/cache/.htaccess 'Order allow,deny' 'RewriteCond %{REQUEST_URI} (<|\ ) [OR]' 'RewriteCond %{REQUEST_FILENAME} -d' 'RewriteRule . - [F]'
+    write wiki/.gitignore .htaccess
     denied=(lib/a.txt lib/a.csv cache/a.png notes.txt old/a.txt 'my data/users.json' 'my data/run.php')
     for file in "${denied[@]}" 'my data/logo.png' 'my data/open/a.txt' old/kept.txt new/old/a.txt lib/open.txt lib/a.png; do write "wiki/$file" served; done
     publish wiki

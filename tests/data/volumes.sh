@@ -30,7 +30,8 @@ export REGROW_DATA=$PWD/n1
 agent 1
 
 spec db tables 0
-regrow apply
+has 'would put data at risk.*mount a folder' exits 3 regrow apply
+regrow apply --orphan-data
 soon is db-0 table
 spec postgres tables 1000
 regrow apply

@@ -66,7 +66,7 @@ pub use open_files::raise as raise_open_files;
 pub use own_usage::OwnUsage;
 pub use proc::load;
 pub use provider::ShimCommand;
-pub use provider::docker::{ContainerChanges, Containers, LocalImage, Login, SavedImage};
+pub use provider::docker::{ContainerChanges, Containers, EarlierFiles, LocalImage, Login, SavedImage, WrittenPaths};
 pub use secrets::SecretReader;
 pub use shim::{SandboxLauncher, shim_main};
 pub use supervisor::{end_marked, supervisor_main};

@@ -176,23 +176,25 @@ impl<'a> Slug<'a> {
         files.remove(Path::new(regrow_client::bundle::DEFAULT));
         let own = docker_files(source)?.into_iter().filter(|path| self.folder.join(path).is_file());
         files.extend(own.map(|path| (path.into(), Entry::File { is_executable: false })));
-        if files.contains_key(&Path::new(&source.folder).join(NPM_SETTINGS)) {
-            self.check_npm_token(source, &dockerfile)?;
+        for settings in files.keys().filter(|path| path.ends_with(NPM_SETTINGS)) {
+            self.check_npm_token(source, &dockerfile, settings)?;
         }
         Ok(files)
     }
 
     /// Refuses a Dockerfile that would copy the token of a registry into its image.
-    fn check_npm_token(&self, source: &ImageSource, dockerfile: &Path) -> Result<()> {
-        let settings = regrow_text::read(&self.folder.join(&source.folder).join(NPM_SETTINGS)).unwrap_or_default();
-        let is_ignored = self.ignored_by_docker(source)?.matched(NPM_SETTINGS, false).is_ignore();
-        if is_ignored || !has_npm_token(&settings) || !last_stage_copies(&regrow_text::read(dockerfile)?, NPM_SETTINGS)
-        {
+    fn check_npm_token(&self, source: &ImageSource, dockerfile: &Path, settings: &Path) -> Result<()> {
+        let inside = settings.strip_prefix(&source.folder).unwrap_or(settings);
+        let ignored = self.ignored_by_docker(source)?;
+        let is_ignored = ignored.matched_path_or_any_parents(inside, false).is_ignore();
+        let has_token = has_npm_token(&regrow_text::read(&self.folder.join(settings)).unwrap_or_default());
+        if is_ignored || !has_token || !last_stage_copies(&regrow_text::read(dockerfile)?, inside) {
             return Ok(());
         }
+        let name = inside.display();
         Err(Error::Input(format!(
-            "the Dockerfile copies {NPM_SETTINGS} into the image, and anybody who has the image could read its token\n  \
-             add the line `{NPM_SETTINGS}` to .dockerignore; if the build needs the token, use `build.secrets`"
+            "the Dockerfile copies {name} into the image, and anybody who has the image could read its token\n  \
+             add the line `{name}` to .dockerignore; if the build needs the token, use `build.secrets`"
         )))
     }
 
@@ -273,18 +275,24 @@ fn arguments_of<'a>(instruction: &'a str, dockerfile: &'a str) -> impl Iterator<
 fn has_npm_token(settings: &str) -> bool {
     let entries = settings.lines().filter(|line| !line.starts_with(['#', ';'])).filter_map(|line| line.split_once('='));
     let is_login = |key: &str| ["_auth", "_authToken", "_password"].iter().any(|ending| key.trim().ends_with(ending));
-    entries.filter(|(key, _)| is_login(key)).any(|(_, value)| !value.trim().is_empty() && !value.contains("${"))
+    let has_password = |url: &str| {
+        url.split_once("://").is_some_and(|(_, rest)| rest.split('/').next().is_some_and(|host| host.contains('@')))
+    };
+    let mut logins = entries.filter(|(key, value)| is_login(key) || has_password(value));
+    logins.any(|(_, value)| !value.trim().is_empty() && !value.contains("${"))
 }
 
-/// Whether a file at the top of the context is copied into the image itself, and not only into a stage before it.
-fn last_stage_copies(dockerfile: &str, name: &str) -> bool {
+/// Whether a file of the context is copied into the image itself, and not only into a stage before it.
+fn last_stage_copies(dockerfile: &str, file: &Path) -> bool {
     let is_stage = |line: &&str| arguments_of("FROM", line).next().is_some();
     dockerfile.lines().rev().take_while(|line| !is_stage(line)).any(|line| {
         let mut words = Vec::from_iter(arguments_of("COPY", line).chain(arguments_of("ADD", line)));
         // The last one is the destination.
         words.pop();
-        let is_source =
-            |word: &&str| ["", ".", name].contains(&word.trim_matches(['[', '"', ',']).trim_start_matches("./"));
+        let is_source = |word: &&str| {
+            let source = word.trim_matches(['[', '"', ',']).trim_start_matches("./");
+            source == "." || file.starts_with(source)
+        };
         !words.iter().any(|word| word.starts_with("--from")) && words.iter().any(is_source)
     })
 }
@@ -333,13 +341,16 @@ mod tests {
     #[test]
     fn only_a_token_in_the_last_stage_is_in_the_image() {
         assert!(has_npm_token("//registry.test/:_authToken=abc") && !has_npm_token("//registry.test/:_authToken=${T}"));
+        assert!(
+            has_npm_token("registry=https://me:abc@registry.test/") && !has_npm_token("registry=https://a.test/@b")
+        );
         for (dockerfile, is_copied) in [
             ("FROM a\nCOPY . .", true),
             ("FROM a\ncopy --chown=node [\"package.json\", \".npmrc\", \"./\"]", true),
             ("FROM a\nCOPY package.json .", false),
             ("FROM a AS build\nCOPY . .\nFROM b\nCOPY --from=build . .", false),
         ] {
-            assert_eq!(last_stage_copies(dockerfile, NPM_SETTINGS), is_copied, "{dockerfile}");
+            assert_eq!(last_stage_copies(dockerfile, Path::new(NPM_SETTINGS)), is_copied, "{dockerfile}");
         }
     }
 }

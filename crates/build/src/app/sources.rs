@@ -12,6 +12,7 @@ use std::process::Command;
 
 /// These count beside those of git, and before them.
 const IGNORE_FILES: [&str; 2] = [".slugignore", ".regrowignore"];
+const ACCESS_RULES: &str = ".htaccess";
 /// A larger file is no manifest and no source code.
 const TEXT_BYTES_MAX: u64 = 16 << 20;
 
@@ -71,6 +72,10 @@ pub(super) fn list(top: &Path, cache: &Path, languages: &[Language]) -> Result<L
         let Ok(path) = entry.path().strip_prefix(top) else { continue };
         if entry.file_type().is_some_and(|kind| kind.is_dir()) {
             check_ignore_files(entry.path())?;
+            // Whatever ignores it, the folder's other files must not be served without it.
+            if entry.path().join(ACCESS_RULES).is_file() {
+                listing.extend(tree::list(top, &path.join(ACCESS_RULES), &|_| false)?);
+            }
             // A build may need an empty one.
             listing.extend((entry.depth() > 0).then(|| (path.to_owned(), Entry::Folder)));
         } else {
@@ -85,7 +90,7 @@ pub(super) fn list(top: &Path, cache: &Path, languages: &[Language]) -> Result<L
     Ok(listing)
 }
 
-/// The committed `.htaccess` files that git's ignore files name. Without them, nothing would close their folders to visitors.
+/// The committed `.htaccess` files that git's ignore files name. An app can create an ignored folder, and rely on its rules.
 fn committed_access_rules(top: &Path) -> Vec<PathBuf> {
     let mut git = Command::new("git");
     git.current_dir(top).args(["ls-files", "-z", "--cached", "--ignored", "--exclude-standard", ":(glob)**/.htaccess"]);

@@ -30,10 +30,21 @@ function end_block() {
     denies_by_default = allows_all = 0
 }
 
-# A rule with conditions about the path. Where they must all match, any one is enough here.
-function conditional_denial(operator, pattern) {
-    return "set $path " (paths == "" ? "1" : "\"\"") ";\n" paths exceptions \
-        rule("$relative", operator, pattern, "$path", "${path}1") rule("$path", "=", "11", "$verdict", "deny")
+# Sets word[1], word[2]… to the arguments of this line, which can have quotes and escaped spaces.
+function read_words(    rest, count) {
+    split("", word)
+    for (rest = $0; match(rest, /"([^"\\]|\\.)*"|([^ \t\\]|\\.)+/); rest = substr(rest, RSTART + RLENGTH)) {
+        word[++count] = unquoted(substr(rest, RSTART, RLENGTH))
+    }
+}
+
+# nginx's test for a RewriteCond. Empty: it is about the visitor.
+function test_of(subject, pattern, flags,    negation) {
+    negation = sub(/^!/, "", pattern) ? "!" : ""
+    if (pattern ~ /^-[df]$/) return subject ~ /^%.(request|script)_filename.$/ ? negation pattern " $request_filename" : ""
+    if (subject !~ /^%.request_uri.$/ || pattern ~ /^(-[a-zA-Z]+[0-9]*$|[<>])/) return ""
+    if (sub(/^=/, "", pattern)) pattern = "^" literal(pattern) "$"
+    return "$uri " negation (flags ~ /[[,](nc|nocase)[],]/ ? "~* " : "~ ") quoted(pattern)
 }
 
 # nginx cannot nest conditions, so a verdict is taken back for a path outside the folder.
@@ -59,8 +70,8 @@ FNR == 1 {
     folder = substr(FILENAME, 2, length(FILENAME) - length("..htaccess"))
     # The rules of a folder of data are beside it.
     sub(/\/\.regrow-rules\//, "/", folder)
-    conditions = is_for_other_methods = has_rewrite_condition = is_about_visitor = 0
-    files = paths = exceptions = by_folder = by_name = by_rewrite = by_redirect = ""
+    conditions = is_for_other_methods = is_about_visitor = 0
+    files = tests = by_folder = by_name = by_rewrite = by_redirect = ""
     sub(/^\357\273\277/, "")
 }
 {
@@ -70,8 +81,9 @@ FNR == 1 {
 
 line ~ /^<\/?(files|limit)/ { end_block() }
 line ~ /^<(if|elseif|else)[ \t>]/ {
-    # Only a condition about the path can be checked here.
-    path_of_if = !conditions++ && match($0, /^<[^ ]+ +"%.REQUEST_URI. *=~ *m?./) ? substr($0, RLENGTH + 1) : ""
+    # Only a single test of the path can be checked here.
+    is_about_path = !conditions++ && $0 ~ /^<[^ ]+ +"%.REQUEST_URI. *=~ *(m#[^#]*#|\/[^\/]*\/)i?" *>$/
+    path_of_if = is_about_path && match($0, /=~ *m?./) ? substr($0, RSTART + RLENGTH) : ""
     sub(/.i?" *>$/, "", path_of_if)
 }
 line ~ /^<\/(if|elseif|else)>/ { conditions--; path_of_if = "" }
@@ -94,28 +106,32 @@ line ~ /^redirect(match)?[ \t]+(40[134]|410|gone)[ \t]/ {
     pattern = line ~ /^redirectmatch/ ? unquoted($3) : "^" literal(unquoted($3)) ($3 ~ /\/"?$/ ? "" : "(/|$)")
     by_redirect = by_redirect rule("$uri", "~", pattern, "$verdict", "deny")
 }
+# `$any` says whether one of the tests that OR joins holds, and `$all` whether each such group does.
 line ~ /^rewritecond[ \t]/ {
-    pattern = unquoted($3)
-    if (tolower($2) !~ /^%.request_uri.$/) is_about_visitor = is_about_visitor || pattern !~ /^-[dfl]$/
-    else if (sub(/^!/, "", pattern)) exceptions = exceptions rule("$uri", "~*", pattern, "$path", "")
-    else paths = paths rule("$uri", "~*", pattern, "$path", "1")
-    has_rewrite_condition = 1
+    read_words()
+    flags = tolower(word[4])
+    test = test_of(tolower(word[2]), word[3], flags)
+    if (test == "") is_about_visitor = 1
+    tests = tests "if (" test ") { set $any 1; }\n"
+    if (flags !~ /[[,](or|ornext)[],]/) tests = tests rule("$any", "=", "", "$all", "") "set $any \"\";\n"
 }
 line ~ /^rewriterule[ \t]/ {
-    flags = tolower($4)
+    read_words()
+    flags = tolower(word[4])
     # Some apps deny a path by sending it to a page that does not exist.
-    is_denial = flags ~ /[[,](f|forbidden|g|gone|r=40[134])[],]/ || $3 == "error"
-    is_exception = $3 == "-" && flags ~ /[[,](l|last|end)[],]/
-    pattern = unquoted($2)
+    is_denial = flags ~ /[[,](f|forbidden|g|gone|r=40[134])[],]/ || word[3] == "error"
+    is_exception = word[3] == "-" && flags ~ /[[,](l|last|end)[],]/
+    pattern = word[2]
     operator = (sub(/^!/, "", pattern) ? "!~" : "~") (flags ~ /[[,](nc|nocase)[],]/ ? "*" : "")
     # For Apache the first rule that matches counts, and here the last.
-    if (!has_rewrite_condition && (is_denial || is_exception)) {
+    if (tests == "" && (is_denial || is_exception)) {
         by_rewrite = rule("$relative", operator, pattern, "$verdict", is_denial ? "deny" : "") by_rewrite
     } else if (is_denial && !is_about_visitor) {
-        by_rewrite = conditional_denial(operator, pattern) by_rewrite
+        tests = "set $all 1;\nset $any \"\";\n" tests rule("$relative", operator, pattern, "$all", "${all}1")
+        by_rewrite = tests rule("$all", "=", "11", "$verdict", "deny") by_rewrite
     }
-    has_rewrite_condition = is_about_visitor = 0
-    paths = exceptions = ""
+    is_about_visitor = 0
+    tests = ""
 }
 
 END {

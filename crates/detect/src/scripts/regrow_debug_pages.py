@@ -3,15 +3,21 @@
 All else that depends on `DEBUG` stays, such as the serving of uploads.
 """
 
+from __future__ import annotations
+
 import os
 import sys
+from collections.abc import Sequence
+from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
+from types import ModuleType
 
 DEBUG_VARIABLES = ("DEBUG", "DJANGO_DEBUG")
-ERROR_HANDLER = "django.core.handlers.exception"
+TRUE_WORDS = ("1", "on", "true", "yes")
+ERROR_HANDLERS = ("django.core.handlers.exception", "django.views.csrf")
 
 
 class WithoutDebug:
-    """The settings as the error handler sees them."""
+    """The settings as the error handlers see them."""
 
     DEBUG = False
 
@@ -22,15 +28,19 @@ class WithoutDebug:
         return getattr(self.settings, name)
 
 
+class HandlerLoader(SourceFileLoader):
+    def exec_module(self, module: ModuleType) -> None:
+        super().exec_module(module)
+        vars(module)["settings"] = WithoutDebug(module.settings)
+
+
 class HandlerFinder:
-    """Finds no module. It changes the error handler at the first import after that is loaded."""
-
-    def find_spec(self, *_: object) -> None:
-        handler = getattr(sys.modules.get(ERROR_HANDLER), "__dict__", {})
-        # `isinstance` would load the lazy settings, which imports again.
-        if "settings" in handler and type(handler["settings"]) is not WithoutDebug:
-            handler["settings"] = WithoutDebug(handler["settings"])
+    def find_spec(self, name: str, path: Sequence[str] | None, _target: ModuleType | None = None) -> ModuleSpec | None:
+        spec = PathFinder.find_spec(name, path) if name in ERROR_HANDLERS else None
+        if spec and spec.origin:
+            spec.loader = HandlerLoader(name, spec.origin)
+        return spec
 
 
-if not any(name in os.environ for name in DEBUG_VARIABLES):
+if not any(os.environ.get(name, "").lower() in TRUE_WORDS for name in DEBUG_VARIABLES):
     sys.meta_path.insert(0, HandlerFinder())

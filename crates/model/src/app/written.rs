@@ -53,10 +53,12 @@ pub fn is_scratch(path: &str) -> bool {
     let parent = names.next().unwrap_or_default();
     let is_cache =
         name.starts_with("cache.") || ["cache", "caches", "cache__"].iter().any(|ending| name.ends_with(ending));
+    // LevelDB and RocksDB keep their newest rows in files such as `000003.log`.
+    let is_journal = name.strip_suffix(".log").is_some_and(|stem| stem.len() == 6 && stem.parse::<u32>().is_ok());
     is_cache
         || AMBIGUOUS_NAMES.contains(&name.as_str()) && WORKING_FOLDERS.contains(&parent)
         || SCRATCH_NAMES.contains(&name.as_str())
-        || SCRATCH_ENDINGS.iter().any(|ending| name.ends_with(ending))
+        || !is_journal && SCRATCH_ENDINGS.iter().any(|ending| name.ends_with(ending))
         || name.contains(".log.")
         || name.starts_with("celerybeat-schedule")
         || path.ends_with(SCRATCH_PATH)
@@ -89,7 +91,7 @@ mod tests {
     fn only_caches_and_logs_are_scratch() {
         let scratch = "app/__pycache__ .cache static/CACHE .sass-cache log/a.log.1 server.pid db.sqlite-shm storage/framework logs var/log";
         scratch.split(' ').for_each(|path| assert!(is_scratch(path), "{path}"));
-        let state = "uploads uploads/report.log files/logs Geocache.jpg media/cachet.png blog catalog.json db.sqlite-wal storage/app .data templates";
+        let state = "uploads uploads/report.log db/000003.log files/logs Geocache.jpg media/cachet.png blog catalog.json db.sqlite-wal storage/app .data templates";
         state.split(' ').for_each(|path| assert!(!is_scratch(path), "{path}"));
     }
 

@@ -43,10 +43,10 @@ pub(super) struct Apply {
     dry_run: bool,
     #[command(flatten)]
     replace_cluster: ReplaceCluster,
-    /// Confirm a change that leaves data behind, so that an instance can start empty
+    /// Confirm a change that leaves data behind, so that an instance can start empty, or that puts data at risk
     #[arg(long)]
     orphan_data: bool,
-    /// Confirm a spec that ends the off-site backups, all notifications, a way to log in or the shipping of logs
+    /// Confirm a spec that ends the off-site backups, all notifications, a way to log in, the shipping of logs or a protection of the store
     #[arg(long)]
     drop_protection: bool,
     /// Wait until all groups and templates are healthy, at most this long
@@ -118,7 +118,7 @@ fn ask_about_data(differences: &[Difference]) -> Result<bool, Failure> {
     if lines.is_empty() {
         return Ok(false);
     }
-    confirm(&format!("This change leaves data behind:\n{lines}Apply it?"))?;
+    confirm(&format!("This change leaves data behind, or puts it at risk:\n{lines}Apply it?"))?;
     Ok(true)
 }
 

@@ -8,8 +8,9 @@ use regrow_agent::{Agent, Ticker};
 use regrow_control::features::app::Deploy;
 use regrow_model::app::{App, Release, Rollout};
 use regrow_model::container::RunningContainer;
-use regrow_model::spec::Provider;
+use regrow_model::spec::{Provider, Volume};
 use regrow_model::{Definition, Digest, Handle, InstanceId, Kind, Name, Ref, Time, View, Workload};
+use regrow_node::EarlierFiles;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -36,6 +37,8 @@ struct Start {
 #[derive(Default)]
 struct ContainerFiles {
     paths: BTreeSet<String>,
+    /// Those of the slots that do not run.
+    archives: Vec<PathBuf>,
     /// Docker has not answered for a container.
     is_incomplete: bool,
 }
@@ -68,6 +71,7 @@ pub(crate) async fn note_starts(agent: Agent, mut ticker: Ticker) {
             ticker.report(&crate::client::pipe::blocking(keep).await);
         }
         kept = serving;
+        ticker.report(&set_aside_files_of_removed_groups(&agent).await);
         for (folder, start) in starts.clone().into_iter().filter(|(folder, start)| noted.get(folder) != Some(start)) {
             let Start { serving_since, is_unconfined } = start;
             let note = move || RunningTree { folder: &folder, is_unconfined }.note_start(serving_since);
@@ -79,6 +83,23 @@ pub(crate) async fn note_starts(agent: Agent, mut ticker: Ticker) {
     }
 }
 
+/// Another app can get the same name. A worker does not know whether a group is gone, or only elsewhere.
+async fn set_aside_files_of_removed_groups(agent: &Agent) -> io::Result<()> {
+    let containers = agent.world.containers();
+    let mut slots = containers.served_slots();
+    if slots.is_empty() || agent.is_worker() {
+        return Ok(());
+    }
+    let removed = agent.inspect(move |it| {
+        slots.retain(|id| !it.view().groups.contains_key(&id.group) && !it.view().instances.contains_key(id));
+        slots
+    });
+    for instance in removed.await.map_err(io::Error::other)? {
+        containers.set_written_files_aside(&instance).await?;
+    }
+    Ok(())
+}
+
 /// The first paths that the rollout of an app would drop.
 pub(super) async fn search(
     context: &Context,
@@ -87,12 +108,15 @@ pub(super) async fn search(
 ) -> Result<BTreeSet<String>, FileError> {
     let Some(coming) = deploy.release(rollout.release) else { return Ok(BTreeSet::new()) };
     let mut found = in_trees(deploy, coming).await?;
-    let ContainerFiles { paths, is_incomplete } = in_containers(&context.agent, deploy, coming).await;
+    let ContainerFiles { paths, archives, is_incomplete } = in_containers(&context.agent, deploy, coming).await;
     found.extend(paths);
     let shown = found.iter().map(|path| regrow_text::truncated(&path.replace(char::is_control, "?"), PATH_BYTES_MAX));
     let mut wanted = shown.filter(|path| !deploy.state.disposable.contains(path));
     let mut reported = BTreeSet::from_iter(wanted.by_ref().take(REPORTED_MAX));
     let further = wanted.count();
+    if let Some(archive) = archives.first().filter(|_| !reported.is_empty()) {
+        reported.insert(format!("(those of a stopped instance are in {})", archive.display()));
+    }
     reported.extend((further > 0).then(|| format!("({further} paths besides these)")));
     reported.extend(is_incomplete.then(|| NOT_LISTED.to_owned()));
     Ok(reported)
@@ -134,41 +158,52 @@ async fn in_containers(agent: &Agent, deploy: Deploy<'_>, coming: &Release) -> C
     let mut found = ContainerFiles::default();
     for group in touched.map(|object| object.name) {
         let of_group = Vec::from_iter(serving.iter().filter(|serving| serving.instance.group == group));
-        let Some(paths) = written_by_group(agent, &group, &of_group).await else {
+        let Some(mut paths) = written_by_running(agent, &of_group).await else {
             found.is_incomplete = true;
             break;
         };
-        let kept = if of_group.len() == 1 { volumes_for_one(deploy.current(), coming, &group) } else { Vec::new() };
-        found
-            .paths
-            .extend(paths.into_iter().filter(|path| !kept.iter().any(|target| Path::new(path).starts_with(target))));
+        let containers = agent.world.containers();
+        for EarlierFiles { paths: earlier, archive } in
+            containers.served_slots_of(&group).iter().map(|id| containers.earlier_files(id))
+        {
+            let Some(archive) = archive else { continue };
+            paths.extend(earlier.files.iter().map(|file| path_to_keep(file, |_| false).to_owned()));
+            paths.extend(earlier.folders);
+            found.archives.push(archive);
+        }
+        let kept = if of_group.len() == 1 { new_volumes(agent, coming, &group).await } else { Vec::new() };
+        paths.retain(|path| !kept.iter().any(|target| Path::new(path).starts_with(target)));
+        found.paths.extend(paths);
     }
     found
 }
 
 /// `None`: Docker has not answered.
-async fn written_by_group(agent: &Agent, group: &Name, serving: &[&ServingContainer]) -> Option<BTreeSet<String>> {
+async fn written_by_running(agent: &Agent, serving: &[&ServingContainer]) -> Option<BTreeSet<String>> {
     let containers = agent.world.containers();
-    let earlier = containers.served_slots(group).into_iter().map(|instance| containers.earlier_paths(&instance));
-    let mut paths = BTreeSet::from_iter(earlier.filter(|(_, are_waiting)| *are_waiting).flat_map(|(paths, _)| paths));
+    let mut paths = BTreeSet::new();
     for ServingContainer { instance, container, since, .. } in serving {
         let changes = tokio::time::timeout(DOCKER_WAIT_MAX, containers.written_files(*container)).await.ok()?.ok()?;
-        let (carried, _) = containers.earlier_paths(instance);
-        let is_carried = |file: &str| carried.iter().any(|path| Path::new(file).starts_with(path));
-        let written = changes.files.iter().filter(|(file, at)| at >= since || is_carried(file));
+        let carried = containers.earlier_files(instance).paths;
+        let written = changes.files.iter().filter(|(file, at)| at >= since || carried.cover(Path::new(file)));
         paths.extend(written.map(|(file, _)| path_to_keep(file, |folder| changes.added.contains(folder)).to_owned()));
     }
     Some(paths)
 }
 
-/// The paths of a group's data in the coming release, if its only instance hands its files over to them.
-fn volumes_for_one<'a>(current: &Release, coming: &'a Release, group: &Name) -> Vec<&'a str> {
-    let had_one = current.groups().any(|(name, old)| name == group && old.size == 1);
-    let new = coming.groups().filter(|(name, _)| had_one && *name == group);
-    new.flat_map(|(_, new)| &new.volumes)
-        .filter(|volume| volume.is_data())
-        .map(|volume| volume.target.as_str())
-        .collect()
+/// The paths of the volumes that a group with one instance gets for the first time. They take over the files there.
+async fn new_volumes(agent: &Agent, coming: &Release, group: &Name) -> Vec<String> {
+    let volumes = coming.groups().filter(|(name, _)| *name == group).flat_map(|(_, new)| new.volumes.clone());
+    let mut volumes = Vec::from_iter(volumes.filter(Volume::is_data));
+    let group = group.clone();
+    let new = agent.inspect(move |reconciler| {
+        let view = reconciler.view();
+        let has_one = view.groups.get(&group).is_some_and(|running| running.spec.size == 1);
+        let known = BTreeSet::from_iter(view.data.values().flat_map(|data| &data.datasets).map(|it| &it.location));
+        volumes.retain(|volume| has_one && !known.contains(&volume.source));
+        volumes
+    });
+    new.await.unwrap_or_default().into_iter().map(|volume| volume.target).collect()
 }
 
 /// A new size replaces no instance.

@@ -17,7 +17,7 @@ pub(super) struct Doubt {
 /// The first one.
 pub(super) fn of(deploy: Deploy<'_>, release: &Release, now: Time) -> Option<Doubt> {
     if let Err(risks) = deploy.keeps_data(release, now) {
-        return Some(Doubt { effect: "orphan data".to_owned(), details: risks.to_string() });
+        return Some(Doubt { effect: risks.effect().to_owned(), details: risks.to_string() });
     }
     let effect = if let Some(database) = dropped_database(deploy, release) {
         format!("stop the database {database}")

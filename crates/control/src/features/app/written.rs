@@ -31,7 +31,7 @@ pub(super) fn refusal(edit: &mut Edit<'_>, rollout: &Rollout) -> Option<String> 
     };
     Some(format!(
         "it would drop files that the app has written{lines}\n\
-         to keep them, give the group `size: 1` and name them in `data`, or in `volumes` of a container; \
+         to keep them, give the group `size: 1` and name them in `data`, or scale a container to 1 and then name them in `volumes`; \
          `regrow deploy --print >regrow.yaml` writes a spec\n\
          if they are caches, {drop}"
     ))

@@ -28,10 +28,7 @@ pub enum DataError {
     Running(InstanceId),
     #[error("{0} has no orphaned data: `regrow data ls` lists all data")]
     NotOrphaned(InstanceId),
-    #[error(
-        "this change would orphan data; nothing was changed{0}\n  to keep the data, name the same path or volume again; to \
-         go on without it, add --orphan-data"
-    )]
+    #[error("this change would {effect}; nothing was changed{0}\n  {advice}", effect = .0.effect(), advice = .0.advice())]
     Unconfirmed(Unconfirmed),
 }
 

@@ -110,6 +110,23 @@ impl Unconfirmed {
         let risks: Vec<DataRisk> = all.filter(|risk| risk.needs_confirmation()).cloned().collect();
         if risks.is_empty() { Ok(()) } else { Err(Unconfirmed(risks)) }
     }
+
+    /// It follows "it would".
+    pub fn effect(&self) -> &'static str {
+        if self.leaves_data_behind() { "orphan data" } else { "put data at risk" }
+    }
+
+    pub(super) fn advice(&self) -> &'static str {
+        if self.leaves_data_behind() {
+            "to keep the data, name the same path or volume again; to go on without it, add --orphan-data"
+        } else {
+            "to accept that, add --orphan-data"
+        }
+    }
+
+    fn leaves_data_behind(&self) -> bool {
+        self.0.iter().any(|risk| !matches!(risk, DataRisk::New { .. }))
+    }
 }
 
 /// Each risk on an indented line of its own, after a line break.

@@ -274,7 +274,7 @@ fn state_behind_several_instances_gets_a_warning() {
         ("web: {command: [v1], domain: a.test, data: [uploads]}", 0),
         ("db: {command: [v1], size: 3, data: ['db/${SLOT}']}", 0),
     ] {
-        assert_eq!(apply(&mut running(""), groups, false).expect(groups).len(), warnings, "{groups}");
+        assert_eq!(apply(&mut running(""), groups, true).expect(groups).len(), warnings, "{groups}");
     }
 }
 

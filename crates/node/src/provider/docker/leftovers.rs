@@ -38,7 +38,9 @@ impl Containers {
     async fn stop_and_remove(&self, client: &Docker, instance: &InstanceId, id: &str) -> Result<(), WorldError> {
         // With Docker's grace of 10 s. If that fails, the removal kills it.
         let stopped = client.stop_container(id, None).await;
-        self.save_written(client, instance, id).await?;
+        if !self.save_written(client, instance, id).await? {
+            return Ok(());
+        }
         match remove(client, id).await {
             // One that does not run is in nobody's way.
             Err(error) if stopped.is_ok() => tracing::warn!("{error}"),

@@ -34,12 +34,12 @@ mod stop;
 mod volume;
 mod watch;
 mod written;
-mod written_archive;
 
 pub use archive::SavedImage;
 pub use changes::ContainerChanges;
 pub use image::LocalImage;
 pub use login::Login;
+pub use written::{EarlierFiles, WrittenPaths};
 
 use super::process::record::Folder;
 use crate::error::io_error;

@@ -123,12 +123,12 @@ impl Containers {
         if let Some(user) = container.user.as_ref().or(image.config.as_ref().and_then(|config| config.user.as_ref())) {
             super::image_user::give_new_folders(&client, &id, &container, user).await;
         }
-        let has_all_files = self.give_written(&client, instance, &id, &container).await;
+        let given = self.give_written(&client, instance, &id, &container).await;
         let started = start_created(&client, instance, &container, &id).await;
         if started.is_err() {
             // If this fails too, the container is a leftover.
             let _ = leftovers::remove(&client, &id).await;
-        } else if let Err(error) = self.forget_written(instance, state, has_all_files) {
+        } else if let Err(error) = self.note_given(instance, &given) {
             tracing::warn!("{instance}: cannot note that it has the files of its last container: {error}");
         }
         started

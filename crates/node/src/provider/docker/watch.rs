@@ -5,6 +5,7 @@ use super::record::{self, State};
 use super::{Containers, events, leftovers, output};
 use crate::provider::process::unseen;
 use regrow_model::container::RunningContainer;
+use regrow_model::observed::WorldError;
 use regrow_model::process::Exit;
 use regrow_model::{Handle, InstanceId, Observation};
 use std::sync::atomic::AtomicBool;
@@ -50,7 +51,7 @@ impl Containers {
 
     /// How a container ended that was not watched. Copies its output, and removes it.
     pub async fn collect(&self, instance: &InstanceId, state: &State) -> Exit {
-        self.finish(instance, state, self.streams(instance, state, Arc::default())).await
+        self.finish(instance, state, self.streams(instance, state, Arc::default())).await.0
     }
 
     async fn report_end(self: Arc<Self>, instance: InstanceId, watched: Arc<Watched>) {
@@ -60,7 +61,7 @@ impl Containers {
         // Docker takes a while to say how it ended, and accepts connections for it meanwhile. Sending fails only when the
         // agent ends, and the next one finds out again.
         let _ = self.seen.send(Observation::Ending { instance: instance.clone(), incarnation }).await;
-        let exit = self.finish(&instance, &watched.state, streams).await;
+        let (exit, is_removed) = self.finish(&instance, &watched.state, streams).await;
         self.watched.lock().unwrap_or_else(PoisonError::into_inner).remove(&instance);
         self.changes.send_replace(());
         // Under the lock, so that either a stop or this task reports the end.
@@ -72,6 +73,9 @@ impl Containers {
         if !is_stopped {
             let handle = Some(Handle::Docker(watched.container));
             let _ = self.seen.send(Observation::Exited { instance, incarnation, handle, exit }).await;
+        }
+        if !is_removed {
+            self.remove_leftovers().await;
         }
     }
 
@@ -91,7 +95,8 @@ impl Containers {
         }
     }
 
-    async fn finish(&self, instance: &InstanceId, state: &State, streams: Streams) -> Exit {
+    /// Also returns whether the container is removed. Otherwise it is a leftover.
+    async fn finish(&self, instance: &InstanceId, state: &State, streams: Streams) -> (Exit, bool) {
         let unknown = unseen();
         let folder = self.folder(instance);
         let exit = result(streams.events, DOCKER_WAIT_MAX).await.flatten();
@@ -109,12 +114,15 @@ impl Containers {
         let _ = record::write(&folder, &State { exit: Some(exit.clone()), ..state.clone() });
         let removal = async {
             let client = self.engine.client().await?;
-            self.save_written(&client, instance, &streams.container).await?;
-            leftovers::remove(&client, &streams.container).await
+            // Saving them must not delay the report of its end.
+            let has_unsaved_files = self.unsaved_changes(&client, instance, &streams.container).await?.is_some();
+            if !has_unsaved_files {
+                leftovers::remove(&client, &streams.container).await?;
+            }
+            Ok::<_, WorldError>(!has_unsaved_files)
         };
-        // If this fails or takes too long, the container is a leftover.
-        let _ = tokio::time::timeout(DOCKER_WAIT_MAX, removal).await;
-        exit
+        let is_removed = matches!(tokio::time::timeout(DOCKER_WAIT_MAX, removal).await, Ok(Ok(true)));
+        (exit, is_removed)
     }
 }
 

@@ -96,9 +96,14 @@ impl DataEdit<'_> {
 
     pub(super) fn check_mounts(&mut self, name: &Name) {
         let Some(after) = self.after(name) else { return };
-        let known = self.before(name).map(|before| mounts::lone_databases(self.view, name, before)).unwrap_or_default();
+        // A renamed group brings nothing new.
+        let known = || {
+            Vec::from_iter(
+                self.view.groups.iter().flat_map(|(name, group)| mounts::lone_databases(self.view, name, group)),
+            )
+        };
         let lone = mounts::lone_databases(self.view, name, after).into_iter();
-        let mut risks = Vec::from_iter(lone.map(|risk| risk.unless_known(&known)));
+        let mut risks = Vec::from_iter(lone.map(|risk| risk.unless_known(&known())));
         if let Some(before) = self.before(name) {
             let slots = self.records.keys().filter(|id| id.group == *name);
             risks.extend(slots.flat_map(|id| mounts::remounted(self.view, id, before, after)));
