@@ -13,6 +13,9 @@ follow 'git: server/team/shop.git, folder: files, interval: 1s, revert_after: 1s
 deployed first
 first=$(readlink "/proc/$(pids web | jq '.[0]')/cwd")
 echo photo >"$first/upload"
+touch work/site/page
+fails 'would drop files that the app has written.*site on n1'
+regrow deploy retry --wait 1m
 
 echo "--- kills"
 killed_when() { # PATTERN
