@@ -167,3 +167,9 @@ fn a_container_keeps_the_files_that_it_has_written() {
     needs!(SCRIPT, DOCKER, "busybox", "haproxy");
     run("apps/container_files.sh", 1, &[], &[]);
 }
+
+#[test]
+fn a_deploy_succeeds_only_with_what_will_work() {
+    needs!(SCRIPT, "busybox", "git", "haproxy", "perl");
+    run("apps/truth.sh", 1, &[], &[]);
+}

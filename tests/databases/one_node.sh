@@ -46,3 +46,12 @@ regrow db rm cache --yes
 has 'shop has no database' exits 4 regrow db shell
 regrow db add valkey
 is hello greeting
+
+echo '--- after the removal of the app, another name does not start it empty, and --db brings it back'
+regrow app rm --yes
+cp regrow.yaml plain.yaml
+echo 'databases: {store: valkey}' >>regrow.yaml
+has 'start the database shop-store empty.*left the data of shop-cache' exits 1 regrow deploy
+mv plain.yaml regrow.yaml
+regrow deploy --db valkey
+soon is hello greeting

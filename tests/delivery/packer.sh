@@ -56,6 +56,7 @@ build() {
     is '1 1 1 2' left
 }
 build
+has 192.168.0.0/16 ec2 cidrIp DescribeSecurityGroups
 stop KILL build
 kill "$(pgrep -fx 'sleep 7777')" # It would end with a real machine.
 soon is_clean

@@ -55,6 +55,8 @@ stop QUIT pg; stop KILL maria; rm cmdb.db; : >hosts.csv; echo '{' >outputs.json
 ./inventory --list 2>warnings | cmp - good
 has 'hosts.csv.*cmdb.db.*postgres.*maria.cnf.*outputs.json' cat warnings
 has '^regrow: .*hosts.csv: it is empty' exits 2 ./inventory --list --strict
+find cache/regrow/inventory -type f -exec touch -d '-2 hours' {} +
+has '^regrow: .*hosts.csv: it is empty' exits 2 ./inventory --list
 
 seq 10000 | awk 'BEGIN {print "name,group"} {print "h" $1 ",g" $1 % 97}' >many.csv
 regrow inventory --from many.csv --list >many

@@ -90,6 +90,13 @@ as root deploy
 soon is app as deployer shell -- whoami
 is_denied as deployer rollback
 
+echo "--- a deployer's variable does not reach a privileged release unasked"
+as deployer env set LD_PRELOAD=./a.so
+sed -i /sandbox/s/true/false/ shop/regrow.yaml
+has 'privilege `root` with variables that a deployer has set: LD_PRELOAD' exits 1 deploy
+sed -i /sandbox/s/false/true/ shop/regrow.yaml
+as deployer env unset LD_PRELOAD
+
 echo "--- permissions follow an app through a rename"
 regrow token create --app store >earlier.token
 regrow app rename shop store

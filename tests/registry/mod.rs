@@ -112,3 +112,9 @@ fn folders_outputs_and_typed_filters() {
     needs!(SCRIPT, "python3");
     run("registry/habits.sh", 1, &[], &[]);
 }
+
+#[test]
+fn a_database_on_another_machine_is_verified() {
+    needs!(SCRIPT, Package("postgresql"), "openssl");
+    run("registry/database_tls.sh", 2, &[], &[]);
+}

@@ -72,3 +72,7 @@ exits 124 on 2 timeout 1 redis-cli -u "redis://$(<address)" ping
 start 2 waiting redis-cli -u "redis://$(<address)" incr by-name
 direct db-2 replicaof 10.77.0.1 "$(port_of db-1)"
 soon is 5 cat waiting.log
+
+echo '--- a wait does not end before a wrong check of the primary has failed'
+sed -i 's/primary: {redis: {role: primary}}/primary: {script: ["false"], interval: 1s, timeout: 1s}/' regrow.yaml
+has 'not healthy after' exits 6 regrow apply --wait 15s

@@ -27,6 +27,18 @@ fn the_domain_leads_to_the_service_that_visitors_come_to() {
 }
 
 #[test]
+fn a_new_database_without_storage_gets_a_volume() {
+    for (keys, expected) in [
+        ("", json!(["shop_db_data:/var/lib/postgresql/data"])),
+        ("tmpfs: [/run], environment: {PGDATA: /pg}", json!(["shop_db_data:/pg"])),
+        ("tmpfs: [/var/lib/postgresql]", json!(null)),
+    ] {
+        let spec = deployed(&format!("db: {{image: 'postgres:17', {keys}}}"), "", App::default());
+        assert_eq!(spec["groups"]["shop-db"]["volumes"], expected, "{keys}");
+    }
+}
+
+#[test]
 fn a_worker_that_restarts_on_failure_runs() {
     let services = "worker: &a {image: a, restart: on-failure, pull_policy: always, healthcheck: {disable: false}}, db-migrate: *a";
     let groups = &deployed(services, "", App::default())["groups"];

@@ -183,7 +183,11 @@ async fn other_shapes() -> Result<()> {
     let wanted = contents(&addresses(&source), &[0]).await?;
 
     let single = server()?;
-    regrow_ok(&["restore", &to, "--to", &single.address.to_string(), "--yes"])?;
+    single.cli(&["CONFIG", "SET", "maxmemory", "1gb", "maxmemory-policy", "allkeys-lru"])?;
+    let to_cache = ["restore", &to, "--to", &single.address.to_string(), "--yes"];
+    let refused = regrow(&to_cache)?;
+    assert!(refused.code == 3 && refused.err.contains("evicts keys"), "{refused:?}");
+    regrow_ok(&[&to_cache[..], &["--allow-eviction"]].concat())?;
     assert_eq!(
         differences(&wanted, &contents(std::slice::from_ref(&single.address), &[0]).await?),
         Vec::<String>::new()
