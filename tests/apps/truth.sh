@@ -29,7 +29,7 @@ has 'more than 1024 KiB together' exits 2 deploy --env-file large.env
 
 echo "--- the error of a build shows a setting, and no password"
 printf 'APP_ENV=production\nCACHE_HOST=redis://:hunter22@cache.test\n' >build.env
-spec 'build: [sh, -c, "echo $$APP_ENV $$CACHE_HOST; exit 1"],'
+spec 'build: [sh, -c, "echo $APP_ENV $CACHE_HOST; exit 1"],'
 exits 1 deploy --env-file build.env &>said
 has 'production \*\*\*' cat said
 lacks hunter22 cat said

@@ -47,11 +47,12 @@ has 'shop has no database' exits 4 regrow db shell
 regrow db add valkey
 is hello greeting
 
-echo '--- after the removal of the app, another name does not start it empty, and --db brings it back'
-regrow app rm --yes
-cp regrow.yaml plain.yaml
+echo '--- after the removal of the app, a renamed database does not start empty'
 echo 'databases: {store: valkey}' >>regrow.yaml
-has 'start the database shop-store empty.*left the data of shop-cache' exits 1 regrow deploy
-mv plain.yaml regrow.yaml
+regrow deploy
+regrow app rm --yes
+sed -i s/store:/other:/ regrow.yaml
+has 'start the database shop-other empty.*left the data of shop-store' exits 1 regrow deploy
+sed -i /^databases:/d regrow.yaml
 regrow deploy --db valkey
 soon is hello greeting

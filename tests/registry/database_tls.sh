@@ -19,6 +19,6 @@ register() { # OPTIONS
 }
 check() { curl -sS 127.0.0.1:8500/v1/health/checks/db | jq -r '.[0] | .Status + " " + .Output'; }
 register ''
-soon has 'critical TLS failed' check
+soon has 'critical .*TLS failed: invalid peer certificate' check
 register ', "skip_verify": true'
 soon has 'passing' check
