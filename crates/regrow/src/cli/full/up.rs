@@ -35,10 +35,10 @@ pub(crate) struct Up {
     file: PathBuf,
     #[command(flatten)]
     replace_cluster: ReplaceCluster,
-    /// Confirm a change that leaves data behind, so that an instance can start empty
+    /// Confirm a change that leaves data behind, so that an instance can start empty, or that puts data at risk
     #[arg(long)]
     orphan_data: bool,
-    /// Confirm a spec that ends the off-site backups, all notifications, a way to log in or the shipping of logs
+    /// Confirm a spec that ends the off-site backups, all notifications, a way to log in, the shipping of logs or a protection of the store
     #[arg(long)]
     drop_protection: bool,
     #[command(flatten)]
