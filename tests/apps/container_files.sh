@@ -17,7 +17,7 @@ cat >notes/start <<'END'
 [ -e /etc/notes ] && exec /busybox httpd -f -h /www
 END
 printf 'FROM scratch\nCOPY . /\nEXPOSE 80\nCMD ["/busybox", "sh", "/start"]\n' >notes/Dockerfile
-deploy() { regrow deploy -C notes --build local "$@"; }
+deploy() { regrow deploy -C notes --build local; }
 inside() { regrow shell --in "notes-web-$1" -- /busybox sh -ec "$2"; }
 scans() { inside 0 'cd /scans; echo *'; }
 deploy

@@ -41,6 +41,10 @@ has 'volume /data, which is empty after a rename' plan blog --file compose.yaml
 mkdir wiki
 echo '{app: wiki, groups: {web: {provider: docker, image: base}}}' >wiki/regrow.yaml
 has 'volume /data.*`volumes: .*`tmpfs: \[/data\]`' exits 2 plan wiki
+echo '{app: wiki, groups: {web: {provider: docker, image: base, size: 0, tmpfs: [/data]}}}' >wiki/regrow.yaml
+regrow deploy -C wiki
+sed -i 's/, tmpfs: [^}]*//' wiki/regrow.yaml
+has 'warning: .*volume /data' plan wiki
 
 echo "--- without the cache, each build has a new id"
 cat >bin/docker <<END

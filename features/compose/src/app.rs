@@ -51,7 +51,7 @@ pub(crate) fn complete(project: &Project<'_>, app: &App<'_>, spec: &mut Value) -
     for (name, service) in &project.services {
         let group = &mut spec["groups"][name];
         crate::app_mounts::adapt(project, app, service, group);
-        crate::databases::keep_data(project, app, name, group);
+        crate::databases::keep_data(project, app, name, &service.key, group);
         let port = sites.get(name).map(|site| site.port);
         if let Some(port) = port {
             if let Some(ports) = service.get("ports").filter(|_| published(group).any(|other| other != port)) {

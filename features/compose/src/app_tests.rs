@@ -36,6 +36,8 @@ fn a_new_database_without_storage_gets_a_volume() {
         let spec = deployed(&format!("db: {{image: 'postgres:17', {keys}}}"), "", App::default());
         assert_eq!(spec["groups"]["shop-db"]["volumes"], expected, "{keys}");
     }
+    let running = App { current_groups: ["shop-db".to_owned()].into(), ..App::default() };
+    assert!(deployed("db: {image: 'postgres:17'}", "", running)["groups"]["shop-db"]["volumes"].is_null());
 }
 
 #[test]

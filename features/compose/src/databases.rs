@@ -10,7 +10,8 @@ use std::path::Path;
 /// From this version on, the image has its `VOLUME` one folder higher. Source: Docker Hub, "postgres", PGDATA.
 const POSTGRES_MOVED: u32 = 18;
 
-pub(crate) fn keep_data(project: &Project<'_>, app: &App<'_>, service: &str, group: &mut Value) {
+/// `name`: that of the service's group.
+pub(crate) fn keep_data(project: &Project<'_>, app: &App<'_>, name: &str, service: &str, group: &mut Value) {
     let Some(of_image) = group["image"].as_str().and_then(data_folder) else { return };
     let chosen = group["environment"]["PGDATA"].as_str().filter(|path| path.starts_with('/'));
     let folder = chosen.filter(|path| !Path::new(path).starts_with(of_image)).unwrap_or(of_image).to_owned();
@@ -19,8 +20,7 @@ pub(crate) fn keep_data(project: &Project<'_>, app: &App<'_>, service: &str, gro
         group["tmpfs"].as_array().into_iter().flatten().filter_map(|mount| mount.as_str()?.split(':').next());
     let has_storage = volumes::of_group(group).any(|volume| overlaps(&volume.target)) || in_memory.any(overlaps);
     // A new volume would start empty in the place of the one that a running database has filled.
-    let is_running =
-        app.current_groups.iter().any(|current| current.ends_with(&format!("-{service}")) || current == service);
+    let is_running = app.current_groups.contains(name);
     let has_it = app.current_volumes.contains(&folder);
     if has_storage || !group["once"].is_null() || is_running && !has_it {
         return;

@@ -35,7 +35,8 @@ pub(super) fn show(
     let urls = variables.chain(secrets).filter(|(_, value)| value.starts_with("sqlite") && value.contains(":/"));
     local.extend(urls.map(|(name, _)| LocalState::SqliteUrl(name.to_owned())));
     let state = AppState { spec, source: folder.spec_source(), image_volumes, local };
-    let is_running = |group: &Name| current.sizes.contains_key(group.as_str());
+    let names = |group: &Name| [group.to_string(), format!("{}-{group}", folder.app)];
+    let is_running = |group: &Name| names(group).iter().any(|name| current.sizes.contains_key(name));
     if let Some([finding, remedy]) = state.new_volume_without_backup(is_running) {
         return Err(Failure::usage(format!("{}\n  {}", plain(&finding), plain(&remedy))));
     }
