@@ -103,6 +103,9 @@ soon is_ready 5
 echo '--- two members of the store at once'
 for host in 3 4; do change_address $host; done
 soon inside 2 regrow store recover --yes
+# For some seconds, the agent still asks the members that have moved.
+has_store() { inside 2 regrow status --json | jq -e '.store_outage == null'; }
+soon has_store
 # The context does not have the new address of n5 yet.
 regrow node add "root@${addresses[3]}" "root@${addresses[4]}" "root@${addresses[5]}" --moved --yes
 for host in 2 3 4 5; do soon is_ready $host; done
