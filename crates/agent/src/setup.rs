@@ -50,10 +50,12 @@ impl Setup {
 
     /// Starts the tasks of the core and of the `features`, and serves their APIs.
     pub fn serve(mut self, mut features: Vec<Feature>) -> Runtime {
-        let apis = self.apis(&mut features);
+        let doctor = self.doctor(&mut features);
+        let apis = self.apis_with(&mut features, doctor.clone());
         let _ = self.agent.feature_metrics.set(features.iter_mut().filter_map(|it| it.metrics.take()).collect());
         let _ = self.agent.spec_checks.set(features.iter_mut().filter_map(|it| it.spec_check.take()).collect());
         let (mut tasks, mut servers, mut drained, mut flush) = (self.core_tasks(), Vec::new(), Vec::new(), Vec::new());
+        tasks.push(doctor::routine_task(doctor));
         for feature in features {
             tasks.extend(feature.tasks);
             servers.extend(feature.servers);
@@ -79,8 +81,17 @@ impl Setup {
 
     /// The HTTP APIs of the core, and those that it takes from the `features`.
     pub fn apis(&self, features: &mut [Feature]) -> Vec<Api> {
-        let agent = &self.agent;
+        let doctor = self.doctor(features);
+        self.apis_with(features, doctor)
+    }
+
+    fn doctor(&self, features: &mut [Feature]) -> Arc<DoctorApi> {
         let findings = features.iter_mut().filter_map(|it| it.findings.take()).collect();
+        Arc::new(DoctorApi::new(self.agent.clone(), &self.settings, findings))
+    }
+
+    fn apis_with(&self, features: &mut [Feature], doctor: Arc<DoctorApi>) -> Vec<Api> {
+        let agent = &self.agent;
         let core = [
             crate::api::cluster::api(agent.clone()),
             crate::api::membership::http::api(agent.gossip.clone()),
@@ -88,7 +99,7 @@ impl Setup {
             crate::api::data::api(agent.clone()),
             crate::api::pools::api(agent.clone()),
             crate::api::docker::http::api(Arc::new(agent.docker())),
-            crate::api::doctor::api(Arc::new(DoctorApi::new(agent.clone(), &self.settings, findings))),
+            crate::api::doctor::api(doctor),
             crate::api::metrics::api(agent.clone()),
             crate::api::certificates::api(regrow_client::keys::Folder::of(&agent.data)),
         ];

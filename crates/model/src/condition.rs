@@ -22,6 +22,9 @@ pub struct Condition {
     /// That the machine has lost the node's address.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub address: Option<String>,
+    /// Another problem that `regrow doctor` would show, and that has lasted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub doctor: Option<String>,
     /// The groups whose last start failed there.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub failed_starts: BTreeMap<Name, FailedStart>,
@@ -41,6 +44,8 @@ pub enum Subject {
     Certificate,
     /// See [`Condition::address`].
     Address,
+    /// See [`Condition::doctor`].
+    Doctor,
 }
 
 /// A node's last failure to start an instance of a group.
@@ -57,6 +62,12 @@ pub struct FailedStart {
 }
 
 impl Condition {
+    /// The problems with all parts, the most urgent first.
+    pub fn problems(&self) -> impl Iterator<Item = &str> {
+        let parts = [&self.disk_reserve, &self.disk, &self.data_disks, &self.certificate, &self.address, &self.doctor];
+        parts.into_iter().filter_map(Option::as_deref)
+    }
+
     /// The problem with one part.
     pub fn problem(&self, subject: Subject) -> Option<&str> {
         match subject {
@@ -65,6 +76,7 @@ impl Condition {
             Subject::DiskReserve => self.disk_reserve.as_deref(),
             Subject::Certificate => self.certificate.as_deref(),
             Subject::Address => self.address.as_deref(),
+            Subject::Doctor => self.doctor.as_deref(),
         }
     }
 }

@@ -6,8 +6,10 @@
 mod host;
 mod names;
 mod prober;
+mod routine;
 mod skew;
 
+pub(super) use routine::task as routine_task;
 pub(super) use skew::task as clock_task;
 
 use super::Agent;
@@ -22,7 +24,8 @@ use prober::Prober;
 use regrow_api::AgentError;
 
 use regrow_control::doctor::clock::{self, Offset};
-use regrow_control::doctor::{Finding, Severity, docker, links, peers};
+use regrow_control::doctor::peers::{self, Peer};
+use regrow_control::doctor::{Finding, Severity, docker, links, node};
 use regrow_encryption::MasterKeySource;
 use regrow_model::Name;
 use regrow_model::observed::{WorldError, WorldErrorKind};
@@ -68,13 +71,19 @@ impl DoctorApi {
 
     async fn check_here(&self, at: Addressee) -> Result<Vec<Finding>, AgentError> {
         let all = self.prober.peers().await?;
-        let sample = peers::sample(&all, self.node.as_str());
-        let (links, ahead_ms, names, host, docker) = tokio::join!(
+        let (machine, docker) = tokio::join!(self.check_machine(&all), self.check_docker(at));
+        let reported = self.agent.report(|it| node::reported(&it.view, &it.node, now())).await?;
+        Ok([machine?, reported, docker?].concat())
+    }
+
+    /// The checks whose problems no other part of the agent reports. `all`: the peers to probe.
+    async fn check_machine(&self, all: &[Peer]) -> Result<Vec<Finding>, AgentError> {
+        let sample = peers::sample(all, self.node.as_str());
+        let (links, ahead_ms, names, host) = tokio::join!(
             join_all(sample.iter().map(|peer| self.prober.link(peer))),
             self.prober.clocks(&sample),
             self.names.check(&sample),
             host::check(&self.data),
-            self.check_docker(at),
         );
         let mut findings = links::judge(self.node.as_str(), &links);
         findings.extend(peers::coverage(sample.len(), all.len()));
@@ -87,10 +96,9 @@ impl DoctorApi {
                 path.display()
             ))
         }));
-        findings.extend(self.agent.report(|it| regrow_control::doctor::node::judge(&it.view, &it.node, now())).await?);
+        findings.extend(self.agent.report(|it| node::judge(&it.view, &it.node)).await?);
         findings.extend(join_all(self.features.iter().map(|findings| findings())).await.into_iter().flatten());
         findings.extend(self.check_tasks());
-        findings.extend(docker?);
         Ok(findings)
     }
 

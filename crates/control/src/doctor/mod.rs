@@ -12,6 +12,7 @@ pub mod names;
 pub mod node;
 pub mod peers;
 pub mod resources;
+pub mod routine;
 #[cfg(test)]
 mod tests;
 

@@ -5,9 +5,8 @@ use crate::features::condition;
 use crate::features::group::room::{Booked, Bookings};
 use regrow_model::{Name, Time, View};
 
-/// Judges the records of a node.
-pub fn judge(view: &View, node: &Name, now: Time) -> Vec<Finding> {
-    let Some(record) = view.nodes.get(node) else { return Vec::new() };
+/// The problems that a node has already reported to the cluster.
+pub fn reported(view: &View, node: &Name, now: Time) -> Vec<Finding> {
     let retry = format!("remove the cause, then: regrow node ready {node}");
     let starts = condition::failing_starts(view, node, now).into_iter();
     let mut findings: Vec<Finding> = starts.map(|text| Finding::problem(text).with_fix(&retry)).collect();
@@ -25,6 +24,13 @@ pub fn judge(view: &View, node: &Name, now: Time) -> Vec<Finding> {
     if let Some(problem) = view.conditions.get(node).and_then(|condition| condition.address.clone()) {
         findings.push(Finding::problem(problem));
     }
+    findings
+}
+
+/// Judges a node's room, and its part in the store.
+pub fn judge(view: &View, node: &Name) -> Vec<Finding> {
+    let Some(record) = view.nodes.get(node) else { return Vec::new() };
+    let mut findings = Vec::new();
     let Booked { reserved, expected } = Bookings::of(view).on(node);
     // Processors are shared when they are short, so limits may exceed them. Memory is not.
     if let Some(capacity) =

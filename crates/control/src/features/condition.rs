@@ -51,12 +51,8 @@ pub fn has_full_disk(view: &View, node: &Name) -> bool {
 
 /// The problems of a node, for people.
 pub fn problems(view: &View, node: &Name, now: Time) -> Vec<String> {
-    let parts = view
-        .conditions
-        .get(node)
-        .into_iter()
-        .flat_map(|it| [&it.disk_reserve, &it.disk, &it.data_disks, &it.certificate, &it.address]);
-    parts.flatten().cloned().chain(failing_starts(view, node, now)).collect()
+    let parts = view.conditions.get(node).into_iter().flat_map(|condition| condition.problems());
+    parts.map(str::to_owned).chain(failing_starts(view, node, now)).collect()
 }
 
 /// The groups that a node cannot start although they work elsewhere, for people.
@@ -90,6 +86,7 @@ pub fn examined(view: &View, node: &Name, subject: Subject, problem: Option<&str
         Subject::DiskReserve => (&mut next.disk_reserve, "no app fills its disk any more"),
         Subject::Certificate => (&mut next.certificate, "its certificate is renewed"),
         Subject::Address => (&mut next.address, "the machine has the node's address again"),
+        Subject::Doctor => (&mut next.doctor, "`regrow doctor` finds no problem any more"),
     };
     let before = std::mem::replace(known, problem.map(truncated_output));
     let event = match (before, known) {

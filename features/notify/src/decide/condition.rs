@@ -153,8 +153,7 @@ fn is_unhealthy(view: &View, object: &Ref) -> bool {
         Kind::Node => {
             let docker = view.images.get(name).and_then(|images| images.no_docker.as_ref());
             view.backups.get(name).is_some_and(|backup| backup.failure.is_some())
-                || view.conditions.get(name).is_some_and(|it| it.data_disks.is_some() || it.disk_reserve.is_some())
-                || view.conditions.get(name).is_some_and(|it| it.disk.is_some() || it.certificate.is_some())
+                || view.conditions.get(name).is_some_and(|it| it.problems().next().is_some())
                 || view.nodes.contains_key(name) && view.proxies.get(name).is_some_and(|it| it.problem.is_some())
                 || view.nodes.contains_key(name) && view.tunnel_states.get(name).is_some_and(|it| it.problem.is_some())
                 || docker.is_some_and(|error| error.kind != WorldErrorKind::NotFound)

@@ -90,10 +90,10 @@ fn limits_steer_and_never_keep_an_instance_waiting() {
     world.group("web", json!({"size": 4, "limits": {"memory_mib": 500}}));
     world.settle();
     assert_eq!(count_on(&world, "n2"), 4);
-    assert!(doctor::node::judge(&world.view, &name("n2"), world.now).is_empty());
+    assert!(doctor::node::judge(&world.view, &name("n2")).is_empty());
     world.group("web", json!({"size": 5, "limits": {"memory_mib": 500}}));
     world.settle();
     assert_eq!(count_on(&world, "n1"), 1);
-    let findings = format!("{:?}", doctor::node::judge(&world.view, &name("n1"), world.now));
+    let findings = format!("{:?}", doctor::node::judge(&world.view, &name("n1")));
     assert!(findings.contains("overbooked"), "{findings}");
 }
