@@ -1,6 +1,6 @@
 #!/bin/bash
-# A cluster of the release OLD with PostgreSQL 17, Valkey and an archive is upgraded under writes and requests. Its database gets the
-# new programs without a deploy and loses no row, and it can return to a moment before the upgrade. Beside it run two apps of edition 1.
+# A cluster of the release OLD with PostgreSQL 17, Valkey and an archive is upgraded under writes and requests. Its databases get the
+# new programs without a deploy and lose no row, and PostgreSQL can return to a moment before the upgrade. Beside it run two apps of edition 1.
 # shellcheck source=tests/databases/lib.sh disable=SC2016,SC2119
 . "$REPOSITORY/tests/databases/lib.sh"
 # shellcheck source=tests/released/apps_lib.sh
@@ -15,7 +15,7 @@ programs() { # their versions in the primary's sandbox
 has_written_since() { tail -qn 1 "$TOP"/app?.log | awk -v since="$1" '$4 > since {found = 1} END {exit !found}'; } # TIME
 pids() { # [PATTERN of the groups to leave out]
     regrow status --all --json |
-        jq -ce --arg others "${1-^$}" '[.groups[] | select(.name | test($others) | not).instances[].pid] | select(length >= 9 and all)'
+        jq -ce --arg others "${1-^$}" '[.groups[] | select(.name | test($others) | not).instances[].pid] | select(length >= 6 and all)'
 }
 judge() { # OUTPUT…
     sql 'table commits' 2>/dev/null >"$TOP/stored"
@@ -54,7 +54,7 @@ has 'patroni 4\.1\.6.*pgBackRest 2\.55' programs
 echo '--- the upgrade'
 printf '10.77.0.2 site.localhost\n10.77.0.3 blog.localhost\n10.77.0.4 shop.localhost\n' >"$TOP/hosts"
 mount --bind "$TOP/hosts" /etc/hosts
-all_pids=$(pids) other_pids=$(pids shop-db)
+all_pids=$(pids) other_pids=$(pids 'shop-(db|cache)')
 regrow deploy pause shop
 cd "$TOP"
 for app in site blog shop; do start_load 1 $app "https://$app.localhost"; done
@@ -67,6 +67,7 @@ soon is 16 regrow kv get /regrow/format
 is "$all_pids" pids
 regrow deploy resume shop
 within 15 has 'is deployed: update the programs of db' all_events
+within 15 has 'is deployed: update the programs of cache' all_events
 has 'patroni 5\..*pgBackRest 2\.6' programs
 has 'db: postgres 17' regrow db ls
 patiently is_whole
@@ -76,14 +77,14 @@ judge "$TOP"/app?.log
 has 999 as_app 'set enable_seqscan = off; select count(*) from generate_series(1, 999) n where exists (select from words where word = md5(n::text))'
 is hello cache get greeting
 patiently is 0 database '.problems // {} | length'
-is "$other_pids" pids shop-db
+is "$other_pids" pids 'shop-(db|cache)'
 
 echo "--- an open port stays open until the spec decides"
 cd "$TOP"
 has 'port 8080 of group/door.*`public: true`' exits 3 regrow apply
 sed -i 's/port: 8080/&, public: true, user: root/' regrow.yaml
 regrow apply --wait 1m
-is "$other_pids" pids shop-db
+is "$other_pids" pids 'shop-(db|cache)'
 for load in site blog shop door; do end_load $load; done
 
 echo '--- each app takes a release and a rollback with its data'

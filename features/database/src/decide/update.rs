@@ -1,9 +1,8 @@
-//! When a PostgreSQL gets the programs of this release of Regrow by itself.
+//! When a database gets the programs of this release of Regrow by itself.
 
 use regrow_model::app::{App, Commit};
 use regrow_model::database::{AppDatabase, DatabaseChange, DatabaseRecord};
 use regrow_model::primary::PrimaryState;
-use regrow_model::spec::Engine;
 use regrow_model::{Digest, Name, Time, View, format};
 use std::time::Duration;
 
@@ -30,8 +29,7 @@ pub(crate) fn next(
     for app in App::all(view).filter(|app| is_ready(*app, now)) {
         for (name, database) in &app.current().settings.databases {
             let Some(record) = view.databases.get(&database.name) else { continue };
-            let is_postgres = database.engine() == Engine::Postgres;
-            if is_postgres && is_whole(view, database) && database.recipe != Some(recipe(database, record)) {
+            if is_whole(view, database) && database.recipe != Some(recipe(database, record)) {
                 return Some(DueUpdate { app: app.name.clone(), database: name.clone() });
             }
         }
@@ -83,7 +81,7 @@ mod tests {
         Digest::of([text.as_bytes()])
     }
 
-    /// The app of the first PostgreSQL that is due to get this recipe.
+    /// The app of the first database that is due to get this recipe.
     fn due(world: &World, wanted: &str) -> Option<String> {
         next(&world.view, world.now, |_, _| recipe(wanted)).map(|due| due.app.to_string())
     }
@@ -94,29 +92,29 @@ mod tests {
         world.put(Record::Node(name(node), Box::new(node_record)));
     }
 
-    /// The apps `blog` and `shop`, each with a healthy PostgreSQL of the recipe `old` on two nodes.
+    /// `blog` with a Valkey and `shop` with a PostgreSQL, each healthy, of the recipe `old` and on two nodes.
     fn cluster() -> World {
         let mut world = World::new();
         world.nodes(2);
         set_release(&mut world, "n1", "1.0.0");
         set_release(&mut world, "n2", "1.0.0");
-        add_app(&mut world, "blog");
-        add_app(&mut world, "shop");
+        add_app(&mut world, "blog", "valkey");
+        add_app(&mut world, "shop", "postgres");
         world.pass(SECOND);
         world
     }
 
-    fn add_app(world: &mut World, app: &str) {
+    fn add_app(world: &mut World, app: &str, engine: &str) {
         let group = format!("{app}-db");
         let primary = json!({"http": "/primary", "fall": 1});
         world.service(&group, json!({"checks": [{"tcp": true, "fall": 1}], "primary": primary}));
         world.group(&group, json!({"size": 2}));
         world.primaries.insert(id(&format!("{group}-0")));
-        let record = json!({"app": app, "engine": "postgres", "port": 15432, "login": 1});
+        let record = json!({"app": app, "engine": engine, "port": 15432, "login": 1});
         world.put(Record::Database(name(&group), serde_json::from_value(record).expect("a record")));
 
         let database = json!({
-            "name": group, "declared": {"engine": "postgres"}, "origin": "spec", "size": 2, "login": 1,
+            "name": group, "declared": {"engine": engine}, "origin": "spec", "size": 2, "login": 1,
             "versions": [17], "recipe": recipe("old"),
         });
         let mut release = Release::default();

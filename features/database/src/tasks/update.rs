@@ -1,4 +1,4 @@
-//! The leader's task that queues a release for each PostgreSQL with outdated programs, as `regrow db upgrade` does.
+//! The leader's task that queues a release for each database with outdated programs, as `regrow db upgrade` does.
 
 use crate::decide::update::{self, DueUpdate};
 use crate::install::recipe::Recipe;
