@@ -51,6 +51,8 @@ struct Life {
 struct Streak {
     passing: bool,
     length: u32,
+    /// The length at which its reason was last replaced.
+    replaced_at: u32,
 }
 
 impl Health {
@@ -97,12 +99,16 @@ impl Health {
             next.checks.insert(result.check.to_owned(), status);
         }
         // The first reason is often only that the program was still starting. Later ones are recorded ever more rarely.
-        let is_due = enough && !result.passing && streak.length.is_power_of_two();
-        let outdated = next
-            .checks
-            .get_mut(result.check)
-            .filter(|status| is_due && status.output != truncated_output(result.output));
-        let has_new_reason = outdated.map(|status| status.output = truncated_output(result.output)).is_some();
+        let is_due = enough && !result.passing && streak.length / 2 >= streak.replaced_at;
+        let mut has_new_reason = false;
+        if is_due && let Some(status) = next.checks.get_mut(result.check) {
+            let reason = truncated_output(result.output);
+            has_new_reason = status.output != reason;
+            status.output = reason;
+        }
+        if has_new_reason {
+            streak.replaced_at = streak.length;
+        }
         next.checks.retain(|label, _| checks.iter().any(|check| check.label() == *label));
         next.state = state(current.state, &next.checks, checks);
         let life = view.instances.get(result.instance).filter(|life| life.incarnation == result.incarnation);
@@ -132,7 +138,7 @@ impl Health {
     }
 
     /// Adds one result to its streak.
-    fn count(&mut self, view: &View, key: (Name, InstanceId), result: &Checked<'_>) -> Streak {
+    fn count(&mut self, view: &View, key: (Name, InstanceId), result: &Checked<'_>) -> &mut Streak {
         if !self.lives.contains_key(&key) && self.lives.len() >= self.forget_at.max(FORGET_FROM) {
             self.lives.retain(|(service, id), life| {
                 let endpoint = view.endpoints.get(service).and_then(|all| all.get(id));
@@ -146,10 +152,10 @@ impl Health {
         }
         let streak = life.streaks.entry(result.check.to_owned()).or_default();
         if streak.passing != result.passing {
-            *streak = Streak { passing: result.passing, length: 0 };
+            *streak = Streak { passing: result.passing, ..Streak::default() };
         }
         streak.length = streak.length.saturating_add(1);
-        *streak
+        streak
     }
 }
 
@@ -187,6 +193,28 @@ mod tests {
     use crate::world::{Fate, World, id, name};
     use regrow_model::{CauseId, Time};
     use serde_json::json;
+
+    /// Shows that a long run of one reason does not delay the next, and that changing reasons cause few writes.
+    #[test]
+    fn a_new_reason_is_recorded_at_once_but_ever_more_rarely() {
+        let mut world = World::web(json!({"size": 1}));
+        while world.round(|_| Fate::Done).1 {}
+        let (service, instance) = (name("web"), id("web-0"));
+        let incarnation = world.view.assignments[&instance].incarnation;
+        let check = world.view.services[&service].spec.checks[0].label();
+        let mut health = Health::default();
+        let mut is_recorded = |output: &str| {
+            let result =
+                Checked { service: &service, instance: &instance, incarnation, check: &check, passing: false, output };
+            let recorded = health.checked(&world.view, &name("n1"), &result, world.now, &CauseId::new(Time(1), 1));
+            let is_recorded = !recorded.changes.is_empty();
+            world.commit(recorded);
+            is_recorded
+        };
+        assert_eq!((0..17).filter(|_| is_recorded("refused")).count(), 1);
+        assert!(is_recorded("status 500"));
+        assert_eq!((0..100).filter(|number| is_recorded(&format!("took {number} ms"))).count(), 2);
+    }
 
     /// Shows that the counters of lives that are gone do not pile up.
     #[test]
