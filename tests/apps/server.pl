@@ -21,5 +21,6 @@ while (my $client = $listener->accept) {
     my @row = $ENV{DATABASE} ? row() : ();
     my $status = $ENV{STATUS} // (@row && !$row[0] ? 500 : 200);
     my $body = join ' ', $version, $ENV{GREETING} // '-', @row;
-    print $client "HTTP/1.0 $status Status\r\nContent-Length: ", length $body, "\r\n\r\n$body";
+    my $location = $status =~ /^30/ ? "Location: https://shop.test/\r\n" : '';
+    print $client "HTTP/1.0 $status Status\r\n${location}Content-Length: ", length $body, "\r\n\r\n$body";
 }

@@ -6,7 +6,6 @@
 own_node 1
 cp "$REPOSITORY/tests/apps/server.pl" shop
 echo one >shop/version
-# The reason of a failing check is updated after 3.2, 6.4 and 12.8 s. On a busy machine, only the last comes after the start.
 cat >shop/regrow.yaml <<'END'
 app: shop
 groups:
@@ -20,13 +19,16 @@ exits 1 deploy --env-file first.env --json >result
 is '[]' jq .urls result
 has 'https://shop.test responds with status 500' jq .failure result
 has 'responds with status 501' exits 1 change set STATUS=501
+echo STATUS=302 >first.env
+has 'shop.test does not serve: it redirects without end' exits 1 deploy --env-file first.env
 change set STATUS=404
 change unset STATUS
 
 echo "--- a later one never gets a request"
 regrow proxy ca >roots.pem
 web=$(group_pids shop-web)
-has 'rolled back.*GET / worked in the last release, and now gets status 500' exits 1 change set STATUS=500
+has 'rolled back.*GET / gets status 500' exits 1 change set STATUS=500
+has 'rolled back.*redirects without end' exits 1 change set STATUS=301
 is "$web" group_pids shop-web
 is 'one -' get https://shop.test
 

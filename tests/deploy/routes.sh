@@ -18,3 +18,15 @@ route 'domain: own.test, maintenance: third'
 fails 'are both for own.test'
 is first curl -s 10.77.0.1 -H 'Host: site.test'
 is mine curl -s 10.77.0.1 -H 'Host: own.test'
+
+echo "--- a new site that has no check must respond without an error"
+cp "$REPOSITORY/tests/apps/server.pl" work
+echo new >work/version
+site() { # STATUS
+    echo "{cluster: prod, groups: {web: {command: [perl, server.pl], domain: new.test, size: 1, environment: {STATUS: '$1'},
+        update: {health_within: 8s}}}}" >work/regrow.yaml
+}
+site 400
+fails 'GET / gets status 400'
+site 404
+deployed 'an API without a first page'

@@ -11,7 +11,7 @@ pub struct Response {
     pub location: Option<String>,
     /// Its `Retry-After` header.
     pub retry_after: Option<std::time::Duration>,
-    /// All its headers, if it came through [`crate::send`].
+    /// All its headers.
     pub headers: http::HeaderMap,
     /// The beginning of the body.
     pub body: Vec<u8>,

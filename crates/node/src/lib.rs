@@ -60,6 +60,7 @@ mod world;
 pub use checks::protocol::look as look_protocol;
 pub use checks::registered::Prober;
 pub use checks::request::look as look_request;
+pub use checks::site::{SiteError, visit as visit_site};
 pub use handler::{Handled, Script, handle};
 pub use logs::Reader;
 pub use open_files::raise as raise_open_files;

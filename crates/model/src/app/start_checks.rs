@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 /// Until an instance has passed once, its TCP check includes its image's `HEALTHCHECK`, and this request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StartChecks {
-    /// A request to which the previous release has responded without an error.
+    /// A request that must get no error.
     pub request: Option<SiteRequest>,
 }
 

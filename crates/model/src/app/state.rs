@@ -93,7 +93,7 @@ pub struct Rollout {
     /// It returns to an earlier release, whose commands do not run again.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_return: bool,
-    /// By service, the requests that its new instances must respond to, because the current release has.
+    /// By service, the requests that its new instances must respond to: the current release has, or the site is new in git.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub requests: BTreeMap<Name, SiteRequest>,
     /// How far it is.

@@ -9,6 +9,7 @@ pub(crate) mod protocol;
 pub(crate) mod registered;
 pub(crate) mod request;
 mod sandboxed;
+pub(crate) mod site;
 mod start;
 
 use crate::probe;

@@ -20,12 +20,20 @@ const CHECK_HEADER: HeaderName = HeaderName::from_static("x-regrow-check");
 /// `timeout` includes all redirects.
 /// Errors: the request is invalid, or there is no HTTP answer. The text names only the origin of the URL.
 pub async fn look(request: &HttpRequest, timeout: Duration) -> Result<(u16, String), String> {
+    let response = fetch(request, timeout).await?;
+    Ok((response.code, output(&response)))
+}
+
+/// The last response of [`look`].
+pub(super) async fn fetch(request: &HttpRequest, timeout: Duration) -> Result<Response, String> {
     let mut hop = Hop::first(request)?;
     let response = tokio::time::timeout(timeout, hop.fetch(request.follow_redirects)).await;
-    match response.unwrap_or_else(|_| Err(format!("no answer within {timeout:?}"))) {
-        Ok(response) => Ok((response.code, output(&response))),
-        Err(why) => Err(format!("{}: {why}", hop.origin())),
-    }
+    let response = response.unwrap_or_else(|_| Err(format!("no answer within {timeout:?}")));
+    response.map_err(|why| format!("{}: {why}", hop.origin()))
+}
+
+pub(super) fn is_redirect(code: u16) -> bool {
+    matches!(code, 301..=303 | 307 | 308)
 }
 
 /// The body of a success is left out, because it can have secrets.
@@ -60,8 +68,8 @@ impl<'a> Hop<'a> {
     async fn fetch(&mut self, follow_redirects: bool) -> Result<Response, String> {
         for _ in 0..=REDIRECTS_MAX {
             let response = self.send().await?;
-            match (response.code, &response.location) {
-                (301..=303 | 307 | 308, Some(location)) if follow_redirects => {
+            match &response.location {
+                Some(location) if follow_redirects && is_redirect(response.code) => {
                     self.redirect(response.code, location)?
                 }
                 _ => return Ok(response),

@@ -1,6 +1,6 @@
 //! The additions to the checks of an instance that has not been healthy yet.
 
-use super::request;
+use super::site::{self, SiteError};
 use crate::provider::docker::Containers;
 use regrow_model::InstanceId;
 use regrow_model::app::{SiteRequest, StartChecks};
@@ -30,13 +30,14 @@ pub(super) async fn run(
     incarnation: u64,
 ) -> Option<(bool, String)> {
     let mut result = containers.run_healthcheck(instance, incarnation).await?;
-    if let ((true, _), Some(site)) = (&result, &checks.request) {
-        let failure = |why| (false, format!("GET {} worked in the last release, and now gets {why}", site.path));
-        result = match request::look(&site.to(&format!("http://{authority}")), REQUEST_TIMEOUT).await {
+    if let ((true, _), Some(page)) = (&result, &checks.request) {
+        let failure = |why| (false, format!("GET {} {why}; if that is intended, give the group a `check`", page.path));
+        result = match site::visit(page, &format!("http://{authority}"), REQUEST_TIMEOUT).await {
             // The page of an error can show anything, so it is left out.
-            Ok((status, _)) if SiteRequest::is_error(status) => failure(format!("status {status}")),
-            Ok((status, _)) => (true, format!("GET {} gets status {status}", site.path)),
-            Err(why) => failure(format!("no response ({why})")),
+            Ok(status) if SiteRequest::is_error(status) => failure(format!("gets status {status}")),
+            Ok(status) => (true, format!("GET {} gets status {status}", page.path)),
+            Err(SiteError::NoResponse(why)) => failure(format!("gets no response ({why})")),
+            Err(error @ SiteError::EndlessRedirect) => (false, format!("GET {}: {error}", page.path)),
         };
     }
     if let (false, _) = result {

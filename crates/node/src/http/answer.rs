@@ -114,6 +114,12 @@ pub(super) fn header<'a>(head: &'a str, wanted: &str) -> Option<&'a str> {
     all.find(|(name, _)| name.trim().eq_ignore_ascii_case(wanted)).map(|(_, value)| value.trim())
 }
 
+/// All headers of an answer that are valid.
+pub(super) fn headers(head: &str) -> http::HeaderMap {
+    let all = head.lines().skip(1).filter_map(|line| line.split_once(':'));
+    all.filter_map(|(name, value)| Some((name.trim().parse().ok()?, value.trim().parse().ok()?))).collect()
+}
+
 /// The code in the first line of an answer; 0 for what is no code.
 pub(super) fn code(head: &str) -> u16 {
     let status = head.lines().next().and_then(|line| line.split_once(' ')).map_or("", |(_, status)| status);

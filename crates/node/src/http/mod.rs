@@ -102,7 +102,7 @@ fn response(answer: &[u8]) -> Result<Response, String> {
     let line = head.lines().next().unwrap_or_default();
     match line.split_once(' ').filter(|(version, _)| version.starts_with("HTTP/1.")) {
         Some((_, status)) => {
-            Ok(Response { code, status: cut(status), location, retry_after, headers: Default::default(), body })
+            Ok(Response { code, status: cut(status), location, retry_after, headers: answer::headers(&head), body })
         }
         None => {
             let got = cut(line);

@@ -1,8 +1,9 @@
 //! HTTP checks with Consul's options: what the server receives.
 
 use crate::bench::WAIT_MAX;
+use regrow_model::app::SiteRequest;
 use regrow_model::spec::protocol::HttpRequest;
-use regrow_node::look_request;
+use regrow_node::{SiteError, look_request, visit_site};
 use std::sync::Arc;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
@@ -50,6 +51,24 @@ async fn redirects() {
     let chain = |length| post(&format!("http://{first}{}/200", "/302?".repeat(length)), &[]);
     assert_eq!(look_request(&chain(10), WAIT_MAX).await.unwrap().0, 200);
     assert_eq!(look_request(&chain(11), WAIT_MAX).await, Err(format!("http://{first}: more than 10 redirects")));
+}
+
+/// Shows that a visit follows redirects only inside its site, and returns their cookies.
+#[tokio::test]
+async fn visits() {
+    let (address, mut received) = server().await;
+    let origin = format!("http://{address}");
+    let visit = async |path: &str| {
+        let site = SiteRequest { host: Some("shop.test".parse().unwrap()), path: path.to_owned(), is_secure: true };
+        visit_site(&site, &origin, WAIT_MAX).await
+    };
+    assert_eq!(visit("/302?http://shop.test/500").await, Ok(500));
+    assert!(!received.try_recv().unwrap().contains("cookie"));
+    assert!(received.try_recv().unwrap().contains("cookie: seen=302\r\n"));
+    assert_eq!(visit("/302?https://login.test/500").await, Ok(302));
+    assert_eq!(visit("/302?https://shop.test:8443/500").await, Ok(302));
+    // An empty location is the page itself.
+    assert_eq!(visit("/301").await, Err(SiteError::EndlessRedirect));
 }
 
 /// Shows that an invalid request is not sent, and that neither its error nor `Debug` shows credentials.
@@ -118,7 +137,8 @@ async fn server() -> (String, mpsc::Receiver<String>) {
             let request = String::from_utf8(request).unwrap();
             let path = &request.split(' ').nth(1).unwrap()[1..];
             let (code, location) = path.split_once('?').unwrap_or((path, ""));
-            let answer = format!("HTTP/1.1 {code} Status\r\nLocation: {location}\r\n\r\nreason");
+            let cookie = format!("Set-Cookie: seen={code}; Secure");
+            let answer = format!("HTTP/1.1 {code} Status\r\nLocation: {location}\r\n{cookie}\r\n\r\nreason");
             sender.try_send(request).unwrap();
             stream.write_all(answer.as_bytes()).await.unwrap();
         }

@@ -10,7 +10,7 @@ use regrow_http::authority;
 use regrow_model::app::{App, Release, SiteRequest};
 use regrow_model::spec::CheckKind;
 use regrow_model::{Name, View};
-use regrow_node::look_request;
+use regrow_node::visit_site;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -27,7 +27,7 @@ struct Visit {
     check_path: Option<String>,
 }
 
-/// The requests that the running release responds to without an error, by the service that gets them in the next one.
+/// The requests that the new instances of each service must respond to without an error.
 pub(crate) async fn working_requests(agent: &Agent, app: &Name, next: &Release) -> BTreeMap<Name, SiteRequest> {
     let name = app.clone();
     let next = next.clone();
@@ -35,8 +35,9 @@ pub(crate) async fn working_requests(agent: &Agent, app: &Name, next: &Release) 
         agent.report(move |snapshot| Deploy::of(&snapshot.view, &name).map(|deploy| deploy.baselines(&next)));
     let Ok(Ok(baselines)) = baselines.await else { return BTreeMap::new() };
     let tried = baselines.into_iter().map(|baseline| async move {
-        let origin = format!("http://{}", authority(&baseline.address, baseline.port));
-        let status = look_request(&baseline.request.to(&origin), TIMEOUT).await.map(|(status, _)| status);
+        let Some((address, port)) = &baseline.running else { return Some((baseline.service, baseline.request)) };
+        let origin = format!("http://{}", authority(address, *port));
+        let status = visit_site(&baseline.request, &origin, TIMEOUT).await;
         tracing::debug!("deploy/{app}: the running release at {origin} responds with {status:?}");
         status.is_ok_and(|status| !SiteRequest::is_error(status)).then_some((baseline.service, baseline.request))
     });
@@ -53,15 +54,14 @@ pub(crate) async fn visit(agent: &Agent, app: Name) -> Result<Vec<SiteResponse>,
 impl Visit {
     async fn make(self) -> SiteResponse {
         let Visit { route, request, proxy, mut is_only_evidence, check_path } = self;
-        let status_of =
-            async |request: &SiteRequest| look_request(&request.to(&proxy), TIMEOUT).await.map(|(status, _)| status);
-        let result = status_of(&request).await;
+        let result = visit_site(&request, &proxy, TIMEOUT).await;
         tracing::debug!("route/{route} at {proxy} responds with {result:?}");
         // A check that passes only without the domain says nothing about visitors.
         if let (Ok(BAD_REQUEST), Some(path)) = (&result, check_path) {
-            is_only_evidence = status_of(&SiteRequest { path, ..request }).await == Ok(BAD_REQUEST);
+            is_only_evidence = visit_site(&SiteRequest { path, ..request }, &proxy, TIMEOUT).await == Ok(BAD_REQUEST);
         }
-        SiteResponse { route, status: result.clone().ok(), error: result.err(), is_only_evidence }
+        let error = result.as_ref().err().map(ToString::to_string);
+        SiteResponse { route, status: result.ok(), error, is_only_evidence }
     }
 }
 

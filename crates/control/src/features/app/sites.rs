@@ -15,10 +15,8 @@ pub struct Baseline {
     pub service: Name,
     /// The request as the proxy would forward it.
     pub request: SiteRequest,
-    /// The address of a running instance.
-    pub address: String,
-    /// Its port.
-    pub port: u16,
+    /// The address and the port of a running instance. `None`: the site is new, and its instances must respond in any case.
+    pub running: Option<(String, u16)>,
 }
 
 /// The request for the first page of a route, as a visitor sends it. `None`: the route serves no web pages.
@@ -90,9 +88,14 @@ impl Deploy<'_> {
             None => return None,
         };
         let running = route.and_then(|route| self.predecessor(route)).unwrap_or_else(|| service.clone());
+        // `regrow deploy` requests a new site itself, but no command waits for a commit.
+        let is_new = !self.current().objects.contains_key(&Ref::new(Kind::Service, &running));
+        if is_new && route.is_some() && self.wanted.source.is_git() {
+            return Some(Baseline { service: service.clone(), request, running: None });
+        }
         let endpoint =
             self.view.endpoints.get(&running)?.values().find(|endpoint| endpoint.state == EndpointState::Passing)?;
-        Some(Baseline { service: service.clone(), request, address: endpoint.address.clone(), port: endpoint.port })
+        Some(Baseline { service: service.clone(), request, running: Some((endpoint.address.clone(), endpoint.port)) })
     }
 
     /// The service that gets the requests of a route today.
