@@ -34,9 +34,9 @@ lacks warning cat said
 has 'notes-web-0 .* notes-web-data' regrow data ls
 has 'size: 1.*notes-web-data:/data"\]|notes-web-data:/data"\].*size: 1' regrow deploy -C notes --build local --print
 echo 'services: {web: {image: base, scale: 2}}' >blog/compose.yaml
-has 'own volume /data.*one replica' plan blog --file compose.yaml
+has 'own volume /data.*one replica' exits 2 plan blog --file compose.yaml
 echo 'services: {web: {image: base}}' >blog/compose.yaml
-has 'volume /data, which is empty after a rename' plan blog --file compose.yaml
+has 'volume /data, which is empty after a rename' exits 2 plan blog --file compose.yaml
 
 mkdir wiki
 echo '{app: wiki, groups: {web: {provider: docker, image: base}}}' >wiki/regrow.yaml
@@ -45,6 +45,14 @@ echo '{app: wiki, groups: {web: {provider: docker, image: base, size: 0, tmpfs: 
 regrow deploy -C wiki
 sed -i 's/, tmpfs: [^}]*//' wiki/regrow.yaml
 has 'warning: .*volume /data' plan wiki
+
+echo "--- the node refuses such a volume for a command that cannot see the image"
+echo '{cluster: prod, groups: {notes: {provider: docker, image: base, command: [/busybox, sleep, "600"]}}}' >regrow.yaml
+regrow apply
+soon has 'its image has the volume /data, which would have no backup' regrow explain group/notes
+sed -i 's|image: base,|& volumes: ["notes-data:/data"],|' regrow.yaml
+regrow apply
+soon has 'notes-0 .* notes-data' regrow data ls
 
 echo "--- without the cache, each build has a new id"
 cat >bin/docker <<END
@@ -58,7 +66,7 @@ echo 'ENV MODE=other' >>notes/Dockerfile
 has 'image: ' plan notes
 
 echo "--- Compose files with different names are different projects"
-echo '{name: one, services: {web: {image: base, scale: 0}}}' >blog/compose.yaml
+echo '{name: one, services: {web: {image: base, scale: 0, tmpfs: [/data]}}}' >blog/compose.yaml
 regrow deploy -C blog --file compose.yaml
 sed s/one/two/ blog/compose.yaml >blog/compose.two.yaml
 has 'its Compose file has the name `one`' exits 3 plan blog --file compose.two.yaml

@@ -59,6 +59,7 @@ groups:
     host_address: 127.0.0.2
     extra_ports: ['5353:53/udp']
     networks: [shop]
+    volumes: ['added:/added']
     labels: {team: web}
     limits: {memory_mib: 128, cpu: 0.5}
 ",
@@ -76,7 +77,7 @@ groups:
         "docker commit -p=false {first} copy; docker run -d --name theirs copy sleep 999; docker volume create theirs"
     ));
 
-    node.cluster.edit("regrow.yaml", "    init:", "    volumes: ['added:/added']\n    init:");
+    node.cluster.edit("regrow.yaml", "    init:", "    tty: true\n    init:");
     node.cluster.ok(&["apply", "--wait", "60s"]);
     assert_has(&node.cluster.ok(&["events"]), "ended by signal 10");
     assert_eq!(node.engine.sh(&format!("docker exec {} cat /state/file", node.container("app"))), "staff app-0 8000");

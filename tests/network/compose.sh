@@ -12,7 +12,7 @@ with_docker 1 "$REPOSITORY/scripts/base-image.sh" python:3-slim
 echo '--- images of the real servers, from the programs of this machine'
 docker build -q -t redis:7 - <<<$'FROM python:3-slim\nCMD ["redis-server", "--protected-mode", "no", "--save", ""]'
 programs=$(dirname /usr/lib/postgresql/*/bin/postgres | tail -n 1)
-mkdir -p postgres/{etc,var/lib/postgresql,var/run/postgresql}
+mkdir -p postgres/{etc,var/lib/postgresql/data,var/run/postgresql}
 { ls "$programs"/{postgres,initdb,pg_isready} "$programs"/../lib/{plpgsql,dict_snowball}.so; ldd "$programs"/{postgres,initdb,pg_isready} | grep -oP '\s\K/\S+'; } |
     sort -u | xargs cp -L --parents -t postgres
 cp -rL --parents -t postgres /usr/share/postgresql /usr/share/zoneinfo/UTC
@@ -22,7 +22,7 @@ FROM python:3-slim
 COPY --chown=70:70 . /
 USER postgres
 ENV PATH=$programs:/bin PGDATA=/var/lib/postgresql/data
-CMD [ -e \$PGDATA ] || { initdb -NA trust && echo 'host all all all trust' >>\$PGDATA/pg_hba.conf; }; exec postgres -h '*'
+CMD [ -e \$PGDATA/PG_VERSION ] || { initdb -NA trust && echo 'host all all all trust' >>\$PGDATA/pg_hba.conf; }; exec postgres -h '*'
 END
 docker build -q -t postgres:15 postgres
 

@@ -1,5 +1,6 @@
 //! A container, resolved: nothing left to look up or to decide.
 
+use crate::image::ImageName;
 use crate::link::Connectivity;
 use crate::process::{LogKeep, ProcessId};
 use crate::sandbox::Sandbox;
@@ -8,6 +9,7 @@ use crate::spec::{ContainerSettings, ExtraPort, Limits};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
+use std::path::Path;
 
 /// What to run in a container and how. All `${…}` are replaced, all paths absolute.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -48,6 +50,9 @@ pub struct Container {
     /// What is mounted.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub mounts: Vec<Mount>,
+    /// It does not start if a `VOLUME` of its image [escapes the backup](escapes_backup).
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub refuses_unnamed_volumes: bool,
     /// Docker networks; none is Docker's default one.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub networks: Vec<String>,
@@ -102,6 +107,22 @@ pub struct Mount {
     /// It has the instance's data.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_data: bool,
+}
+
+/// Whether a `VOLUME` of an image can hold state.
+pub fn can_hold_state(volume: &str) -> bool {
+    const SCRATCH_FOLDERS: [&str; 6] = ["/tmp", "/run", "/var/run", "/var/tmp", "/var/cache", "/var/log"];
+    !SCRATCH_FOLDERS.iter().any(|scratch| Path::new(volume).starts_with(scratch))
+}
+
+/// Whether a `VOLUME` that is not mounted would hold state without a backup. `data`: the paths of the mounted data.
+///
+/// The author of a group with data has chosen what to keep. But a `VOLUME` inside that data hides a part of it.
+/// A Redis without a named volume is a cache, and must be free to move.
+pub fn escapes_backup(image: &str, volume: &str, data: &[&str]) -> bool {
+    let is_cache = ["redis", "library/redis", "valkey/valkey"].contains(&ImageName::of(image).path);
+    let is_inside_data = data.iter().any(|folder| Path::new(volume).starts_with(folder));
+    can_hold_state(volume) && !is_cache && (data.is_empty() || is_inside_data)
 }
 
 impl Mount {
@@ -166,5 +187,15 @@ mod tests {
         for wrong in ["", "4fa6e0f0c678", &text.replace('4', "g"), &"é".repeat(32)] {
             assert_eq!(ContainerId::parse(wrong), None, "{wrong}");
         }
+    }
+
+    #[test]
+    fn a_volume_escapes_unless_the_author_has_chosen_other_data() {
+        assert!(escapes_backup("app", "/data", &[]));
+        assert!(!escapes_backup("docker.io/library/redis:8", "/data", &[]));
+        assert!(!escapes_backup("app", "/tmp/cache", &[]));
+        assert!(!escapes_backup("app", "/data/configdb", &["/data/db"]));
+        assert!(!escapes_backup("app", "/var/www/html", &["/var/www/html/wp-content"]));
+        assert!(escapes_backup("app", "/var/lib/postgresql/data", &["/var/lib/postgresql"]));
     }
 }

@@ -31,7 +31,11 @@ fn a_new_database_without_storage_gets_a_volume() {
     for (keys, expected) in [
         ("", json!(["shop_db_data:/var/lib/postgresql/data"])),
         ("tmpfs: [/run], environment: {PGDATA: /pg}", json!(["shop_db_data:/pg"])),
-        ("tmpfs: [/var/lib/postgresql]", json!(null)),
+        ("tmpfs: [/var/lib/postgresql/data]", json!(null)),
+        (
+            "volumes: [/srv/db:/var/lib/postgresql]",
+            json!(["/srv/db:/var/lib/postgresql", "shop_db_data:/var/lib/postgresql/data"]),
+        ),
     ] {
         let spec = deployed(&format!("db: {{image: 'postgres:17', {keys}}}"), "", App::default());
         assert_eq!(spec["groups"]["shop-db"]["volumes"], expected, "{keys}");

@@ -1,4 +1,4 @@
-//! Gives a database the volume that its service leaves to the image. Only a named one is data, and has backups.
+//! Gives a well-known server the volume that its service leaves to the image. Only a named one is data, and has backups.
 
 use crate::app::App;
 use crate::project::Project;
@@ -15,7 +15,10 @@ pub(crate) fn keep_data(project: &Project<'_>, app: &App<'_>, name: &str, servic
     let Some(of_image) = group["image"].as_str().and_then(data_folder) else { return };
     let chosen = group["environment"]["PGDATA"].as_str().filter(|path| path.starts_with('/'));
     let folder = chosen.filter(|path| !Path::new(path).starts_with(of_image)).unwrap_or(of_image).to_owned();
-    let overlaps = |target: &str| Path::new(&folder).starts_with(target) || Path::new(target).starts_with(&folder);
+    // The image's own `VOLUME` hides a mount above it.
+    let is_hidden = folder == of_image;
+    let overlaps =
+        |target: &str| Path::new(target).starts_with(&folder) || !is_hidden && Path::new(&folder).starts_with(target);
     let mut in_memory =
         group["tmpfs"].as_array().into_iter().flatten().filter_map(|mount| mount.as_str()?.split(':').next());
     let has_storage = volumes::of_group(group).any(|volume| overlaps(&volume.target)) || in_memory.any(overlaps);
@@ -43,6 +46,8 @@ fn data_folder(image: &str) -> Option<&'static str> {
         "postgres" | "postgis/postgis" | "pgvector/pgvector" => Some("/var/lib/postgresql/data"),
         "mysql" | "mariadb" => Some("/var/lib/mysql"),
         "mongo" => Some("/data/db"),
+        "rabbitmq" => Some("/var/lib/rabbitmq"),
+        "wordpress" | "nextcloud" => Some("/var/www/html"),
         _ => None,
     }
 }

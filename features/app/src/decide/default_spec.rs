@@ -1,7 +1,7 @@
 //! The spec of an app that has only a Procfile or a Dockerfile.
 
-use super::state_warnings::is_state;
 use regrow_model::app::SandboxChoice;
+use regrow_model::container::can_hold_state;
 use regrow_model::spec::Update;
 use regrow_model::{Domain, Name};
 use schemars::JsonSchema;
@@ -134,7 +134,7 @@ impl DefaultSpec<'_> {
         }
         // A volume with a name would start empty in the place of one that a running container has filled.
         let paths = if self.current.is_released { &self.current.volumes } else { volumes };
-        let kept = Vec::from_iter(paths.iter().filter(|path| is_state(path)).map(|path| self.volume(path)));
+        let kept = Vec::from_iter(paths.iter().filter(|path| can_hold_state(path)).map(|path| self.volume(path)));
         keys.extend((!kept.is_empty()).then(|| format!("volumes: {}", json!(kept))));
         let size = if kept.is_empty() { WEB_SIZE } else { 1 };
         format!("app: {}\ngroups:\n{}", self.app, self.group("web", keys, size))

@@ -1,14 +1,13 @@
 //! Warns of state that an app's spec does not declare, and that its instances would therefore not share.
 
 use regrow_model::Name;
+use regrow_model::container::{can_hold_state, escapes_backup};
 use regrow_model::spec::{Group, Provider, Spec};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 /// Files and folders that one deploy warns of.
 const WARNINGS_MAX: usize = 3;
-/// A `VOLUME` in these holds no state.
-const SCRATCH_FOLDERS: [&str; 6] = ["/tmp", "/run", "/var/run", "/var/tmp", "/var/cache", "/var/log"];
 
 /// A sign of state in an app's folder.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -53,12 +52,13 @@ impl AppState<'_> {
         warnings
     }
 
-    /// A volume of an image that a written spec does not name, in a group that does not run yet. It would have no backup.
+    /// A volume of an image that the spec does not name, in a group that does not run yet. Its node would refuse to start it.
     pub(crate) fn new_volume_without_backup(&self, is_running: impl Fn(&Name) -> bool) -> Option<[String; 2]> {
-        let is_new =
-            |(name, group): &(&Name, &Group)| self.source == SpecSource::Written && !group.once && !is_running(name);
+        let is_new = |(name, group): &(&Name, &Group)| !group.once && !is_running(name);
         self.spec.groups.iter().filter(is_new).find_map(|(name, group)| {
-            let path = self.undeclared_volumes(name, group).next()?;
+            let data = Vec::from_iter(group.volumes.iter().filter(|it| it.is_data()).map(|it| it.target.as_str()));
+            let image = group.image.as_deref().unwrap_or_default();
+            let path = self.undeclared_volumes(name, group).find(|path| escapes_backup(image, path, &data))?;
             let [finding, remedy] = self.of_volume(path, name, group);
             Some([finding, format!("{remedy}; for a cache, `tmpfs: [{path}]`")])
         })
@@ -77,7 +77,7 @@ impl AppState<'_> {
         self.image_volumes.get(name).into_iter().flatten().filter(|path| {
             let in_memory = group.tmpfs.iter().filter_map(|mount| mount.split(':').next());
             let mut mounted = group.volumes.iter().map(|volume| volume.target.as_str()).chain(in_memory);
-            !mounted.any(|target| Path::new(path) == Path::new(target)) && is_state(path)
+            !mounted.any(|target| Path::new(path) == Path::new(target)) && can_hold_state(path)
         })
     }
 
@@ -140,11 +140,6 @@ impl LocalState {
 /// Whether a group can run more than one instance.
 fn has_several(group: &Group) -> bool {
     group.size > 1 || group.placement.per_node.is_some()
-}
-
-/// Whether a `VOLUME` of an image can hold state.
-pub(crate) fn is_state(volume: &str) -> bool {
-    !SCRATCH_FOLDERS.iter().any(|scratch| Path::new(volume).starts_with(scratch))
 }
 
 /// The path in a URL such as `sqlite:///app.db`, or Prisma's `file:./app.db`.

@@ -4,13 +4,14 @@ use super::placement::Placement;
 use super::substitute::{substitute, variables};
 use super::target::Target;
 use crate::features::network::Addresses;
+use regrow_model::app::App;
 use regrow_model::container::{Container, Mount, Publish};
 use regrow_model::data::DataLocation;
 use regrow_model::process::{Process, UNPRIVILEGED_USER};
 use regrow_model::sandbox::Sandbox;
 use regrow_model::secret::{Placeholder, SecretVariable, SecretVersion};
 use regrow_model::spec::{LinkVariable, Provider, Volume};
-use regrow_model::{InstanceId, View, Workload, desired};
+use regrow_model::{InstanceId, Kind, Name, Ref, View, Workload, desired};
 use regrow_render::absolute;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -20,7 +21,19 @@ const UNPRIVILEGED_PORT_MIN: u16 = 1024;
 
 /// The workload of a slot at a place.
 pub(super) fn workload(view: &View, target: &Target<'_>, id: &InstanceId, place: &Placement) -> Workload {
-    of_group(view, &target.group, id, place)
+    let mut workload = of_group(view, &target.group, id, place);
+    if let Workload::Docker(container) = &mut workload {
+        container.refuses_unnamed_volumes = must_name_volumes(view, &id.group, &target.group);
+    }
+    workload
+}
+
+/// A group that has run must be able to start again anywhere. The files of a preview or of a single run are not kept.
+fn must_name_volumes(view: &View, name: &Name, group: &desired::Group) -> bool {
+    let has_run = view.group_status.get(name).is_some_and(|status| status.good.is_some());
+    let is_of_preview =
+        App::owning(view, &Ref::new(Kind::Group, name)).is_some_and(|app| app.wanted.preview_of.is_some());
+    !has_run && !is_of_preview && !group.spec.once
 }
 
 /// The places where a slot of a group keeps data.
@@ -155,6 +168,7 @@ fn container(group: &desired::Group, id: &InstanceId, place: &Placement, address
         tty: spec.tty,
         publish,
         mounts,
+        refuses_unnamed_volumes: false,
         networks: spec.joined_networks(),
         aliases: spec.aliases.clone(),
         labels: spec.labels.clone(),

@@ -4,7 +4,7 @@ use super::{Containers, create, volume};
 use crate::error::error;
 use bollard::Docker;
 use bollard::models::ImageInspect;
-use regrow_model::container::{Container, Mount};
+use regrow_model::container::{Container, Mount, escapes_backup};
 use regrow_model::observed::{WorldError, WorldErrorKind};
 use regrow_model::{Digest, InstanceId};
 use std::path::Path;
@@ -31,7 +31,8 @@ impl Containers {
             let in_memory = container.settings.tmpfs.iter().filter_map(|folder| folder.split(':').next());
             let mut mounted = container.mounts.iter().map(|mount| mount.target.as_str()).chain(in_memory);
             if !mounted.any(|mounted| Path::new(mounted) == Path::new(&target)) {
-                container.mounts.push(self.image_volume(client, instance, target).await?);
+                let mount = self.image_volume(client, instance, &container, target).await?;
+                container.mounts.push(mount);
             }
         }
         for (name, _) in config.env.iter().flatten().filter_map(|variable| variable.split_once('=')) {
@@ -71,9 +72,25 @@ impl Containers {
 
     /// A volume of the slot for a `VOLUME` of the image. Docker would give each container a new, empty one, and a database
     /// would lose its data with each restart.
-    async fn image_volume(&self, client: &Docker, instance: &InstanceId, target: String) -> Result<Mount, WorldError> {
+    async fn image_volume(
+        &self,
+        client: &Docker,
+        instance: &InstanceId,
+        container: &Container,
+        target: String,
+    ) -> Result<Mount, WorldError> {
         let digest = Digest::of([self.data.as_os_str().as_encoded_bytes(), target.as_bytes()]);
         let source = format!("regrow-{instance}-{}", digest.short());
+        let data = Vec::from_iter(container.mounts.iter().filter(|it| it.is_data).map(|it| it.target.as_str()));
+        let is_unwanted = container.refuses_unnamed_volumes && escapes_backup(&container.image_name, &target, &data);
+        if is_unwanted && volume::inspect(client, &source).await?.is_none() {
+            let text = format!(
+                "its image has the volume {target}, which would have no backup; to keep its files, add \
+                 `volumes: [\"{}-data:{target}\"]`; for a cache, `tmpfs: [{target}]`",
+                instance.group
+            );
+            return Err(error(WorldErrorKind::Refused, text));
+        }
         let mut labels = create::owner(&self.data);
         labels.insert(create::GROUP.to_owned(), instance.group.to_string());
         volume::create_if_missing(client, &source, labels).await?;
