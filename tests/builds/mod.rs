@@ -52,6 +52,12 @@ mod long {
     use super::*;
 
     #[test]
+    fn django_in_its_own_image_shows_no_debug_pages() {
+        needs!(SCRIPT, DOCKER, Installed("build-wheels"), "busybox", "haproxy", "iptables", "redis-server");
+        run("builds/django_image.sh", 1, &[], &[("WHEELS", installed("build-wheels").as_os_str())]);
+    }
+
+    #[test]
     fn a_runtime_is_fetched_shared_kept_and_removed() {
         needs!(SCRIPT, Installed("large-channel"), Installed("build-wheels"), "haproxy", "iptables");
         with_mirrors("builds/python.sh", "large-channel", "");

@@ -4,9 +4,19 @@ use crate::error::{Error, Result};
 use crate::{Scratch, program};
 use serde_json::{Value, json};
 use std::path::Path;
+use std::process::Command;
 
 /// A script of `sh` that installs the distribution's Docker, unless the machine has an engine.
 pub const INSTALL_SCRIPT: &str = include_str!("install_docker.sh");
+
+/// The beginning of `docker build`.
+pub fn build(scratch: &Scratch, tag: &str) -> Command {
+    let mut build = scratch.command("docker");
+    // An attestation has the time of the build, and would give the same image a new id.
+    build.env("BUILDX_NO_DEFAULT_ATTESTATIONS", "1");
+    build.args(["build", "--force-rm", "--tag", tag]);
+    build
+}
 
 /// The id of an image that Docker has.
 pub fn id(scratch: &Scratch, image: &str) -> Result<String> {

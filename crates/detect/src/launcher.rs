@@ -8,6 +8,9 @@ use std::collections::BTreeMap;
 /// Has the first content of each SQLite file that is both shipped and kept as data, under the same path.
 pub const SEED_FOLDER: &str = ".regrow-seed";
 
+/// The Python module `regrow_debug_pages`, which keeps Django's debug pages from visitors once it is imported.
+pub const DEBUG_PAGES_MODULE: &str = include_str!("scripts/regrow_debug_pages.py");
+
 pub(crate) const STATIC_SERVER: &str = "regrow-static";
 pub(crate) const PHP_SERVER: &str = "regrow-php";
 
@@ -19,7 +22,7 @@ const PROGRAMS: [(&str, &str); 7] = [
     ("regrow-venv-run", include_str!("scripts/venv_run.sh")),
     ("regrow-nginx", include_str!("scripts/nginx.sh")),
     ("regrow-htaccess", include_str!("scripts/htaccess.awk")),
-    ("regrow_debug_pages.py", include_str!("scripts/regrow_debug_pages.py")),
+    ("regrow_debug_pages.py", DEBUG_PAGES_MODULE),
     ("regrow_django.py", include_str!("scripts/regrow_django.py")),
 ];
 

@@ -22,7 +22,7 @@ mod version;
 pub use commands::Commands;
 pub use error::DetectError;
 pub use language::{is_workspace_member, may_be_of_app, plan, start};
-pub use launcher::{SEED_FOLDER, generated_files, is_static_site};
+pub use launcher::{DEBUG_PAGES_MODULE, SEED_FOLDER, generated_files, is_static_site};
 pub use plan::{BuildPlan, Declared, InstallInputs, Package, Stage, Step};
 pub use socket_io::uses_socket_io;
 pub use source::Source;

@@ -1,5 +1,6 @@
 //! An app with a Procfile, and the tree of files that runs it: `/opt/APP` with its dependencies, and `/usr/bin/APP`.
 
+mod django_image;
 mod fetched_runtime;
 mod installer;
 mod interpreter;

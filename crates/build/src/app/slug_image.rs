@@ -1,6 +1,6 @@
 //! The images of a slug, from the Dockerfiles of its app.
 
-use super::Slug;
+use super::{Slug, django_image};
 use crate::error::{Cannot, Error, Result};
 use crate::tree::{self, Entry, Listing};
 use crate::{docker, program};
@@ -86,12 +86,13 @@ impl<'a> Slug<'a> {
         let unpacked = scratch.folder(&target)?;
         // A tag of its own, because another deploy may be building the same app.
         let building = format!("{repository}:building-{}", scratch.id());
-        let mut build = scratch.command("docker");
-        // An attestation has the time of the build, and would give the same image a new id.
-        build.env("BUILDX_NO_DEFAULT_ATTESTATIONS", "1");
-        build.args(["build", "--force-rm", "--tag", &building]);
+        let mut build = docker::build(scratch, &building);
         add_options(&mut build, &top.join(dockerfile_of(source)?), source, options)?;
-        program::run(build.arg("--").arg(top.join(&source.folder)))?;
+        let context = top.join(&source.folder);
+        program::run(build.arg("--").arg(&context))?;
+        if django_image::is_django(&context) {
+            django_image::hide_debug_pages(scratch, &building)?;
+        }
         let id = self.stable_id(&repository, &building)?;
         let name = image_name(&repository, &id);
         let docker = |words: &[&str]| program::output(scratch.command("docker").args(words), "");
@@ -271,9 +272,9 @@ fn arguments_of<'a>(instruction: &'a str, dockerfile: &'a str) -> impl Iterator<
     lines.filter(|(first, _)| first.eq_ignore_ascii_case(instruction)).flat_map(|(_, rest)| rest.split_whitespace())
 }
 
-/// A value such as `${NPM_TOKEN}` is none.
+/// A value such as `${NPM_TOKEN}` is none. A line that is commented out counts, because its token may still be valid.
 fn has_npm_token(settings: &str) -> bool {
-    let entries = settings.lines().filter(|line| !line.starts_with(['#', ';'])).filter_map(|line| line.split_once('='));
+    let entries = settings.lines().filter_map(|line| line.split_once('='));
     let is_login = |key: &str| ["_auth", "_authToken", "_password"].iter().any(|ending| key.trim().ends_with(ending));
     let has_password = |url: &str| {
         url.split_once("://").is_some_and(|(_, rest)| rest.split('/').next().is_some_and(|host| host.contains('@')))
@@ -344,6 +345,7 @@ mod tests {
         assert!(
             has_npm_token("registry=https://me:abc@registry.test/") && !has_npm_token("registry=https://a.test/@b")
         );
+        assert!(has_npm_token("# //registry.test/:_authToken=abc") && !has_npm_token("; _authToken="));
         for (dockerfile, is_copied) in [
             ("FROM a\nCOPY . .", true),
             ("FROM a\ncopy --chown=node [\"package.json\", \".npmrc\", \"./\"]", true),
