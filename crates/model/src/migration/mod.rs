@@ -15,7 +15,7 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 
 /// The prefixes of all keys that migrations read.
-pub const PREFIXES: [&str; 11] = [
+pub const PREFIXES: [&str; 12] = [
     "/regrow/access/unconfirmed",
     "/regrow/desired/cluster",
     "/regrow/desired/deploy/",
@@ -23,6 +23,7 @@ pub const PREFIXES: [&str; 11] = [
     "/regrow/desired/group/",
     "/regrow/desired/machines/",
     "/regrow/desired/network",
+    "/regrow/desired/route/",
     "/regrow/format",
     "/regrow/observed/data/",
     "/regrow/observed/deploy/",

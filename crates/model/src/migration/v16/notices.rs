@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 const GROUPS: &str = "/regrow/desired/group/";
 const MACHINES: &str = "/regrow/desired/machines/";
+const ROUTES: &str = "/regrow/desired/route/";
 const DEFAULT_NETWORK: &str = "/regrow/desired/network";
 /// Most objects that one line names.
 const NAMES_MAX: usize = 10;
@@ -101,7 +102,13 @@ fn of_safe_defaults(records: &Records, apps: &BTreeSet<&str>) -> impl Iterator<I
         let image = spec["image"].as_str().unwrap_or_default();
         spec["backup"].is_null() && ["mongo:", "elasticsearch", "opensearch"].iter().any(|name| image.contains(name))
     });
+    let with_database = with_spec(GROUPS, |spec| spec["app_sandbox"]["is_database"] == true);
+    let unverified = with_spec(ROUTES, |spec| spec["protocol"] == "https" && spec["verify"].is_null());
+    let containers = with_spec(GROUPS, |spec| spec["provider"] == "docker");
     let lines = [
+        about("group", &with_database, "the database gets new programs, with one switchover or one restart"),
+        about("route", &unverified, "if its service is outside its spec, the next change needs `verify`"),
+        about("group", &containers, "a renamed group or a copy must name each `VOLUME` of its image"),
         about(
             "deploy",
             apps,

@@ -21,6 +21,7 @@ fn store() -> Records {
         "observed/deploy/blog": {"current": {"release": "a"}},
         "desired/group/blog": {"spec": {"port": 8080}},
         "desired/group/door": {"spec": {"port": 80, "user": "haproxy"}},
+        "desired/route/bank": {"spec": {"protocol": "https"}},
         "desired/machines/spot": {"spec": {"join": {}}},
         "observed/release/blog/a": {"objects": {"group/blog": group(json!({}))}},
         "desired/deploy/wiki": {"source": "folder", "spec": {}},
@@ -109,6 +110,7 @@ fn a_notice_names_only_the_objects_that_it_concerns() {
         "\ngroup/door: after the next `apply`, only nodes",
         "\ninstance/gone-0: the data is backed up",
         "`watches`",
+        "\nroute/bank: if its service is outside",
         "\ngroup/spot: its new machines are workers",
     ] {
         assert!(all.contains(expected), "{all}");
