@@ -91,7 +91,7 @@ for_long_scenarios() {
     for_builds
     for_released_databases
     extras+=("build-npm npm_cache express@5 multer@2 vite@8 next@16")
-    extras+=("patroni pypi tests/python/patroni.txt" "postgres-18 conda postgresql=18" "seaweedfs conda seaweedfs")
+    extras+=("patroni pypi tests/python/patroni.txt" "postgres-18 conda postgresql=18" "seaweedfs conda seaweedfs" "mongodb conda mongodb=8")
     extras+=("haproxy-3.0 debian_release trixie haproxy" "haproxy-3.2 debian_release forky haproxy")
     extras+=("debian-12 server bookworm" "debian-13 server trixie" "programs script packaging/programs.sh")
     packages+=(caddy debian-archive-keyring patchelf tcsh)

@@ -96,6 +96,10 @@ has 'cluster +[0-9]+s ago, on s3://backups/prod; last verified: [0-9]+s ago' reg
 serial=$(certificate 2)
 backups_of_cluster() { regrow kv get /regrow/observed/cluster-backup | jq .revision; }
 before=$(backups_of_cluster)
+# The restore returns to this moment, at which the token is still valid.
+sleep 1
+moment=$(date -u +%FT%TZ)
+sleep 1
 regrow token revoke stolen
 soon lacks "^$before$" backups_of_cluster
 mkdir old
@@ -104,7 +108,7 @@ cp m2/var/lib/regrow/keys/node.* old
 rent 5 6 7
 start_docker 5 6 7
 export AWS_ENDPOINT_URL=http://10.77.0.1:8333 AWS_DEFAULT_REGION=us-east-1 AWS_ACCESS_KEY_ID=regrow AWS_SECRET_ACCESS_KEY=$secret
-restore=(regrow cluster restore --yes --from s3://backups/prod --mirror http://10.77.0.1:8000 root@10.77.0.{5,6,7})
+restore=(regrow cluster restore --yes --at "$moment" --from s3://backups/prod --mirror http://10.77.0.1:8000 root@10.77.0.{5,6,7})
 has 'still runs on n2, n3, n4, so nothing was restored' exits 3 "${restore[@]}"
 
 echo '--- all is destroyed, also the laptop'

@@ -118,6 +118,19 @@ mod long {
     }
 
     #[test]
+    fn a_running_mongodb_is_not_copied() {
+        needs!(SHOP, Installed("mongodb"));
+        run("backups/other_servers.sh", 1, &["restic", "mongodb"], &[("SERVER", "mongodb".as_ref())]);
+    }
+
+    #[test]
+    #[ignore = "make soak: the server starts three times, which takes minutes"]
+    fn a_running_opensearch_is_not_copied() {
+        needs!(SHOP, Installed("opensearch"));
+        run("backups/other_servers.sh", 1, &["restic", "opensearch"], &[("SERVER", "opensearch".as_ref())]);
+    }
+
+    #[test]
     fn an_app_without_a_spec_keeps_its_uploads() {
         needs!(SHOP, "busybox");
         run("backups/uploads.sh", 3, &["restic"], &[]);

@@ -6,6 +6,8 @@
 export OLD=postgres://web:old-password@10.77.0.1/shop ADMIN=postgres://postgres:old-password@10.77.0.1/shop
 ANSWERS="set app.tenant = 1; select (select string_agg(text, ',') from notes), (select count(*) from people where email = 'ADA@example.com'),
     (select string_agg(name, ',' order by name) from people), timestamptz '2027-01-01 23:30Z'::date"
+# It is in this test's own network, but not a private address.
+ON_INTERNET=203.0.113.7
 EXPECTED='of one|1|ada,Bo,Émil,zed|2027-01-02'
 
 foreign() { runuser -u postgres -- env PGHOST="$TOP/old" PGDATABASE=shop "$(command -v "$1")" "${@:2}"; } # PROGRAM ARGUMENT…
@@ -19,7 +21,9 @@ cache() { regrow db shell cache --admin -- "$@" 2>/dev/null </dev/null; }
 install -d -o postgres old
 foreign initdb --no-sync -D old/data --locale C.UTF-8 >/dev/null
 echo 'host all all all trust' >>old/data/pg_hba.conf
-foreign pg_ctl -D old/data -o "-h 10.77.0.1 -k $TOP/old" -l old/log start
+foreign openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=old -keyout old/data/server.key -out old/data/server.crt 2>/dev/null
+ip address add $ON_INTERNET/32 dev lo
+foreign pg_ctl -D old/data -o "-h 10.77.0.1,$ON_INTERNET -c ssl=on -k $TOP/old" -l old/log start
 foreign psql -d postgres -qc "create database shop template template0 locale_provider icu icu_locale 'en-US'"
 foreign psql -q -v ON_ERROR_STOP=1 <<'END'
 create role web login;
@@ -54,6 +58,13 @@ soon is "$EXPECTED" answers
 echo '--- a newer server'
 has 'row-level security' exits 1 regrow db import --from-env OLD --old-role web --yes
 regrow db import --from-env ADMIN --old-role web --yes
+soon is "$EXPECTED" answers
+
+echo '--- a server on the internet must prove who it is'
+inside 2 ip route add $ON_INTERNET via 10.77.0.1
+export FAR=${ADMIN/10.77.0.1/$ON_INTERNET}?sslmode=require
+has 'certificate.*--insecure' exits 1 regrow db import --from-env FAR --old-role web --yes
+regrow db import --from-env FAR --old-role web --insecure --yes
 soon is "$EXPECTED" answers
 
 echo '--- a dump of one schema'

@@ -3,10 +3,7 @@
 # shellcheck source=tests/routes/lib.sh
 . "$REPOSITORY/tests/routes/lib.sh"
 
-self_signed ca DNS:ca.test
-openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=api -CA ca.pem -CAkey ca.key \
-    -addext subjectAltName=DNS:api.cloudflare.com -addext basicConstraints=CA:FALSE -out api.pem -keyout api.key 2>/dev/null
-echo '10.77.0.2 api.cloudflare.com' >>hosts
+provider_api api.cloudflare.com
 start 2 cloudflare python3 cloudflare.py
 SSL_CERT_FILE=$PWD/ca.pem agent 1 --address 10.77.0.1
 regrow secret new-key master.key

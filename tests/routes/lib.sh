@@ -19,6 +19,13 @@ get() { # URL FLAG…: from the proxy on host VIA, or on host 1
     curl -sSm 40 --connect-to "::10.77.0.${VIA:-1}:" "$@"
 }
 
+provider_api() { # DOMAIN: it points to host 2, and has the certificate api.pem from the authority ca.pem
+    self_signed ca DNS:ca.test
+    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=api -CA ca.pem -CAkey ca.key \
+        -addext "subjectAltName=DNS:$1" -addext basicConstraints=CA:FALSE -out api.pem -keyout api.key 2>/dev/null
+    echo "10.77.0.2 $1" >>hosts
+}
+
 via() { # HOST COMMAND…
     VIA=$1 "${@:2}"
 }

@@ -82,6 +82,12 @@ fn a_dns_provider_that_refuses_is_reported() {
     run("dns_provider.sh", 2, None);
 }
 
+#[test]
+fn a_change_at_hetzner_ends_with_the_short_ttl() {
+    needs!(PROXY);
+    run("dns_hetzner.sh", 2, None);
+}
+
 /// `haproxy`: a folder of `scripts/install.sh`, whose HAProxy replaces the system's.
 fn run(name: &str, host_count: u8, haproxy: Option<&str>) {
     let python = installed(CURRENT).join("bin/python");

@@ -197,7 +197,8 @@ impl ImageBuild<'_> {
         // Another endpoint is a private link, or another cloud.
         let has_public_route =
             network.has_public_address != Some(false) && regrow_aws::has_public_endpoint(Service::Ec2);
-        self.api.runtime.block_on(super::own_address::sources(has_public_route))
+        let echo = has_public_route.then_some(super::own_address::ECHO);
+        self.api.runtime.block_on(super::own_address::sources(echo))
     }
 
     fn create_security_group(&self, port: u16) -> Result<String> {
