@@ -4,6 +4,7 @@ use crate::Proxy;
 use crate::decide::rotation::drain_progress;
 use crate::state::submit;
 use regrow_agent::Ticker;
+use regrow_api::AgentError;
 use regrow_control::features::route::{Request, runs_proxy};
 use regrow_model::observed::EndpointState;
 use regrow_model::proxy::{DrainReport, ProxyState};
@@ -61,7 +62,7 @@ async fn report(
     mut state: ProxyState,
     recorded: Option<&ProxyState>,
     draining: &[Draining],
-) -> Result<(), String> {
+) -> Result<(), AgentError> {
     let known = recorded.map(|it| it.drains.clone()).unwrap_or_default();
     // While HAProxy does not answer, the instances wait.
     let mut drains = progress(proxy, draining).await.unwrap_or_else(|| known.clone());
@@ -76,8 +77,8 @@ async fn report(
     if recorded == Some(&state) { Ok(()) } else { write(proxy, Some(state)).await }
 }
 
-async fn write(proxy: &Proxy, state: Option<ProxyState>) -> Result<(), String> {
-    submit(&proxy.agent, Request::Report(proxy.agent.node.clone(), state)).await.map_err(|error| error.to_string())
+async fn write(proxy: &Proxy, state: Option<ProxyState>) -> Result<(), AgentError> {
+    submit(&proxy.agent, Request::Report(proxy.agent.node.clone(), state)).await
 }
 
 async fn progress(proxy: &Proxy, draining: &[Draining]) -> Option<BTreeMap<InstanceId, DrainReport>> {
