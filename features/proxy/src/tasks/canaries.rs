@@ -1,12 +1,13 @@
 //! Reads the counters of all proxies while a canary is watched, and adds them to its record.
 
 use crate::Proxy;
+use crate::client::haproxy::SocketError;
 use crate::decide::canary::{Meter, Reading};
 use crate::wire::COUNTERS;
 use regrow_agent::{Ticker, other_agents};
 use regrow_api::AgentError;
 use regrow_client::connection::Client;
-use regrow_control::features::{canary, route};
+use regrow_control::features::canary;
 use regrow_control::reconcile::Command;
 use regrow_model::{Digest, Name, Time, View};
 use regrow_node::clock::now;
@@ -24,6 +25,32 @@ struct Watched {
     group: Name,
     version: Digest,
     since: Time,
+}
+
+/// Why a node cannot read its counters now. The text follows the node's name.
+#[derive(Debug, thiserror::Error)]
+enum CountersError {
+    #[error("its HAProxy does not run")]
+    NotRunning,
+    #[error("its HAProxy is being reloaded")]
+    Reloading,
+    /// The counters could be those of two workers.
+    #[error("its HAProxy was reloaded meanwhile")]
+    Reloaded,
+    #[error(transparent)]
+    Socket(#[from] SocketError),
+}
+
+/// Why a reading was not added to the record of a canary.
+#[derive(Debug, thiserror::Error)]
+enum MeasureError {
+    #[error(transparent)]
+    Agent(#[from] AgentError),
+    /// `missing`: the nodes that did not respond, and why.
+    #[error("there are no figures for the canary of group/{group}{}", first_reason(missing))]
+    NoFigures { group: Name, missing: BTreeMap<Name, String> },
+    #[error("cannot save the figures of group/{group}'s canary: {error}")]
+    Save { group: Name, error: AgentError },
 }
 
 pub(crate) async fn run(proxy: Arc<Proxy>, mut ticker: Ticker) {
@@ -47,44 +74,42 @@ impl Proxy {
     pub(crate) async fn counters(&self, group: Name) -> Result<Reading, AgentError> {
         let name = group.clone();
         let routes = self.agent.inspect(move |it| routes_to(it.view(), &name)).await?;
-        let read = async {
-            let sockets = self.sockets.borrow().clone().ok_or_else(|| "its HAProxy does not run".to_owned())?;
-            let (worker, mut stats) = (sockets.worker().await?.pid, Vec::new());
-            let loaded = self.rotation.lock().await.as_ref().map(|it| it.loaded(&routes));
-            for route in loaded.ok_or_else(|| "its HAProxy is being reloaded".to_owned())? {
-                stats.extend(sockets.stats(Some(&route)).await?);
-            }
-            match sockets.worker().await?.pid == worker {
-                true => Ok(Reading::of(worker, &group, stats)),
-                false => Err("its HAProxy was reloaded meanwhile".to_owned()),
-            }
-        };
-        read.await.map_err(AgentError::Unavailable)
+        self.read_counters(&group, &routes).await.map_err(|error| AgentError::Unavailable(error.to_string()))
+    }
+
+    async fn read_counters(&self, group: &Name, routes: &[Name]) -> Result<Reading, CountersError> {
+        let sockets = self.sockets.borrow().clone().ok_or(CountersError::NotRunning)?;
+        let worker = sockets.worker().await?.pid;
+        let loaded = self.rotation.lock().await.as_ref().map(|it| it.loaded(routes));
+        let mut stats = Vec::new();
+        for route in loaded.ok_or(CountersError::Reloading)? {
+            stats.extend(sockets.stats(Some(&route)).await?);
+        }
+        if sockets.worker().await?.pid != worker {
+            return Err(CountersError::Reloaded);
+        }
+        Ok(Reading::of(worker, group, stats))
     }
 }
 
 /// The nodes that answer are a sample of both versions alike, so one with requests is enough.
-async fn measure(proxy: &Proxy, canary: &Watched, meter: &mut Meter) -> Result<(), String> {
+async fn measure(proxy: &Proxy, canary: &Watched, meter: &mut Meter) -> Result<(), MeasureError> {
     let (agent, Watched { group, version, since }, at) = (&proxy.agent, canary, now());
-    let urls = agent.inspect(|it| {
-        route::proxy_nodes(it.view()).map(|node| (node.clone(), other_agents::url(it.view(), node))).collect()
-    });
     let ask = async |node, client: Option<Client>| match client {
         Some(client) => Ok((node, client.get(&format!("{COUNTERS}/{group}")).await.map_err(other_agents::refused)?)),
         None => Ok((node, proxy.counters(group.clone()).await?)),
     };
-    let (urls, mut readings) = (urls.await.map_err(|error| error.to_string())?, Vec::new());
-    let missing = agent.ask_nodes(urls, ANSWER_MAX, ask, |reading| readings.push(reading)).await;
+    let mut readings = Vec::new();
+    let missing = proxy.ask_proxies(ANSWER_MAX, ask, |reading| readings.push(reading)).await?;
     let (mut next, is_silent) = (meter.clone(), readings.is_empty());
     let (new, old) = next.take(*version, readings);
     // The clients may all be at a node that has not answered.
     if is_silent || !missing.is_empty() && new.requests + old.requests == 0 {
         *meter = next;
-        let why = missing.first_key_value().map(|(node, why)| format!(": node/{node}: {why}"));
-        return Err(format!("there are no figures for the canary of group/{group}{}", why.unwrap_or_default()));
+        return Err(MeasureError::NoFigures { group: group.clone(), missing });
     }
     let recorded = agent.command(Command::Canary(group.clone(), canary::Request::Read { since: *since, at, new, old }));
-    recorded.await.map_err(|error| format!("cannot save the figures of group/{group}'s canary: {error}"))?;
+    recorded.await.map_err(|error| MeasureError::Save { group: group.clone(), error })?;
     *meter = next;
     Ok(())
 }
@@ -99,4 +124,8 @@ fn routes_to(view: &View, group: &Name) -> Vec<Name> {
     let service = view.groups.get(group).and_then(|group| group.spec.service.as_ref());
     let routes = view.routes.iter().filter(|(_, route)| service.is_some() && route.spec.service.as_ref() == service);
     routes.map(|(name, _)| name.clone()).collect()
+}
+
+fn first_reason(missing: &BTreeMap<Name, String>) -> String {
+    missing.first_key_value().map(|(node, why)| format!(": node/{node}: {why}")).unwrap_or_default()
 }

@@ -1,7 +1,7 @@
 //! Tells HAProxy of each change of the catalog.
 
 use crate::Proxy;
-use crate::client::haproxy::Sockets;
+use crate::client::haproxy::{SocketError, Sockets};
 use crate::decide::rotation::{Resolve, Rotation, Sources, server_id};
 use regrow_agent::Ticker;
 use regrow_node::clock::now;
@@ -44,7 +44,7 @@ pub(crate) async fn run(proxy: Arc<Proxy>, mut ticker: Ticker) {
 }
 
 impl Proxy {
-    pub(super) async fn follow_catalog(&self, rotation: &mut Rotation, sockets: &Sockets) -> Result<(), String> {
+    pub(super) async fn follow_catalog(&self, rotation: &mut Rotation, sockets: &Sockets) -> Result<(), SocketError> {
         let commands = rotation.follow(self.sources(&|host| self.resolver.addresses(host)), now());
         sockets.tell(&commands).await
     }

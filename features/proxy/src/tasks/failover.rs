@@ -1,12 +1,11 @@
 //! Closes the open connections to failed endpoints, in the current worker and in the old ones.
 
 use crate::Proxy;
-use crate::client::haproxy::Sockets;
+use crate::client::haproxy::{SocketError, Sockets};
 use crate::decide::backend_id::BackendId;
 use crate::decide::failover::{FailedEndpoint, Failover};
 use crate::decide::rotation::{endpoint_of, server_id};
 use regrow_agent::Ticker;
-use regrow_model::observed::WorldError;
 use regrow_node::clock::now;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -41,7 +40,7 @@ pub(crate) async fn run(proxy: Arc<Proxy>, mut ticker: Ticker) {
     }
 }
 
-async fn close_due(proxy: &Proxy, sockets: &Sockets, failover: &mut Failover) -> Result<(), WorldError> {
+async fn close_due(proxy: &Proxy, sockets: &Sockets, failover: &mut Failover) -> Result<(), SocketError> {
     let due = failover.due(now());
     if due.is_empty() {
         return Ok(());

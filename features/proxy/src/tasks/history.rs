@@ -29,7 +29,7 @@ impl Proxy {
             None => self.own_history(request.clone()).await,
         };
         let mut sum = History::empty(request.window);
-        sum.missing = self.agent.ask_nodes(self.proxy_urls().await?, ANSWER_MAX, ask, |history| sum.add(history)).await;
+        sum.missing = self.ask_proxies(ANSWER_MAX, ask, |history| sum.add(history)).await?;
         Ok(sum)
     }
 

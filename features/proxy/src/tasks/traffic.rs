@@ -1,5 +1,6 @@
 //! Reads HAProxy's counters, and sums up those of all nodes.
 
+use crate::client::haproxy::SocketError;
 use crate::client::history_files::HistoryFiles;
 use crate::wire::OWN_TRAFFIC;
 use crate::{Proxy, Traffic};
@@ -17,6 +18,16 @@ use std::time::Duration;
 const FRESH: Duration = Duration::from_millis(500);
 const ANSWER_MAX: Duration = Duration::from_secs(2);
 
+/// Why this node's traffic cannot be recorded.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum TrafficError {
+    #[error(transparent)]
+    Socket(#[from] SocketError),
+    /// The reading is counted, but is missing from the files of the history.
+    #[error(transparent)]
+    History(AgentError),
+}
+
 pub(crate) async fn run(proxy: Arc<Proxy>, mut ticker: Ticker) {
     loop {
         ticker.tick().await;
@@ -32,14 +43,20 @@ impl Proxy {
             None => Ok(self.own_traffic().await),
         };
         let mut sum = Traffic { at: now(), ..Traffic::default() };
-        sum.missing = self.agent.ask_nodes(self.proxy_urls().await?, ANSWER_MAX, ask, |traffic| sum.add(traffic)).await;
+        sum.missing = self.ask_proxies(ANSWER_MAX, ask, |traffic| sum.add(traffic)).await?;
         Ok(sum)
     }
 
-    /// The URL of the agent beside each proxy, or why it has none.
-    pub(super) async fn proxy_urls(&self) -> Result<BTreeMap<Name, Result<String, String>>, AgentError> {
+    /// Calls [`regrow_agent::Agent::ask_nodes`] for the nodes with a proxy. Returns those that did not respond, and why.
+    pub(super) async fn ask_proxies<T, F: Future<Output = Result<T, AgentError>>>(
+        &self,
+        limit: Duration,
+        ask: impl Fn(Name, Option<Client>) -> F,
+        take: impl FnMut(T),
+    ) -> Result<BTreeMap<Name, String>, AgentError> {
         let urls = |view: &View| proxy_nodes(view).map(|node| (node.clone(), other_agents::url(view, node))).collect();
-        self.agent.inspect(move |reconciler| urls(reconciler.view())).await
+        let urls = self.agent.inspect(move |reconciler| urls(reconciler.view())).await?;
+        Ok(self.agent.ask_nodes(urls, limit, ask, take).await)
     }
 
     /// The traffic of this node; as last read if HAProxy does not answer.
@@ -50,7 +67,7 @@ impl Proxy {
         self.traffic.lock().await.traffic.clone()
     }
 
-    pub(super) async fn read_traffic(&self) -> Result<(), String> {
+    pub(super) async fn read_traffic(&self) -> Result<(), TrafficError> {
         let Some(sockets) = self.sockets.borrow().clone() else { return Ok(()) };
         let mut recorder = self.traffic.lock().await;
         let (worker, stats) = (sockets.worker().await?.pid, sockets.stats(None).await?);
@@ -62,7 +79,7 @@ impl Proxy {
             let write = move |files: HistoryFiles| {
                 added.into_iter().try_for_each(|(route, counts)| files.add(&route, &counts, now()))
             };
-            self.with_history(write).await.map_err(|error| error.to_string())?;
+            self.with_history(write).await.map_err(TrafficError::History)?;
         }
         Ok(())
     }

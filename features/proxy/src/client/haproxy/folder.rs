@@ -2,6 +2,7 @@
 
 use super::Sockets;
 use crate::decide::config::{Files, Map};
+use regrow_model::observed::WorldError;
 use regrow_node::secrets::MemoryFolder;
 use regrow_node::{owner, program};
 use std::fs::{self, Permissions};
@@ -26,37 +27,45 @@ pub(crate) struct Folder {
     pub(super) owner: Option<(u32, u32)>,
 }
 
-pub(crate) enum CheckError {
-    /// HAProxy has found an error in the files.
-    Refused(String),
-    /// They could not be checked.
-    Failed(String),
+/// Why the folder or a file in it cannot be written. A file keeps its old content.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum FolderError {
+    #[error("{0}; install the package haproxy, or run `useradd --system {USER}`")]
+    NoUser(WorldError),
+    /// The node cannot provide a folder in memory.
+    #[error(transparent)]
+    Memory(WorldError),
+    #[error("cannot create {}: {error}", path.display())]
+    Create { path: PathBuf, error: io::Error },
+    #[error("cannot write {}: {error}", path.display())]
+    Write { path: PathBuf, error: io::Error },
 }
 
-impl From<CheckError> for String {
-    fn from(error: CheckError) -> String {
-        match error {
-            CheckError::Refused(why) => {
-                format!("HAProxy refuses its configuration: {why}; Regrow needs 2.6 or later, with Lua")
-            }
-            CheckError::Failed(why) => why,
-        }
-    }
+/// Why a configuration has not passed HAProxy's check. A running HAProxy is not affected.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum CheckError {
+    /// HAProxy has found an error in the files, and gives this reason.
+    #[error("HAProxy refuses its configuration: {0}; Regrow needs 2.6 or later, with Lua")]
+    Refused(String),
+    /// HAProxy did not start, or has failed without an alert.
+    #[error("{output}; install the package haproxy, or leave this node out of `proxy.nodes`")]
+    Program { output: String },
+    #[error(transparent)]
+    Folder(#[from] FolderError),
 }
 
 impl Folder {
     /// Creates the folder of the agent with this data folder, unless it is there.
-    pub(crate) fn open(data: &Path) -> Result<Folder, String> {
+    pub(crate) fn open(data: &Path) -> Result<Folder, FolderError> {
         let owner = rustix::process::geteuid().is_root().then(|| owner::ids(USER)).transpose();
-        let owner =
-            owner.map_err(|error| format!("{error}; install the package haproxy, or run `useradd --system {USER}`"))?;
+        let owner = owner.map_err(FolderError::NoUser)?;
         let owner = owner.map(|(user, group)| (user.as_raw(), group.as_raw()));
-        let path =
-            memory(data).create(NAME, if owner.is_some() { 0o750 } else { 0o700 }).map_err(|error| error.text)?;
+        let mode = if owner.is_some() { 0o750 } else { 0o700 };
+        let path = memory(data).create(NAME, mode).map_err(FolderError::Memory)?;
         let (run, (user, group)) = (path.join("run"), owner.unzip());
         let prepared =
             fs::create_dir_all(&run).and_then(|()| chown(&run, user, group)).and_then(|()| chown(&path, None, group));
-        prepared.map_err(|error| format!("cannot create {}: {error}", run.display()))?;
+        prepared.map_err(|error| FolderError::Create { path: run, error })?;
         Ok(Folder { path, owner })
     }
 
@@ -80,16 +89,16 @@ impl Folder {
         fs::read(self.path.join(name))
     }
 
-    pub(crate) fn write(&self, name: &str, content: &str) -> Result<(), String> {
+    pub(crate) fn write(&self, name: &str, content: &str) -> Result<(), FolderError> {
         let path = self.path.join(name);
         let written = regrow_sys::file::replace_with(&path, |file| {
             file.set_permissions(Permissions::from_mode(0o644))?;
             file.write_all(content.as_bytes())
         });
-        written.map_err(|error| format!("cannot write {}: {error}", path.display()))
+        written.map_err(|error| FolderError::Write { path, error })
     }
 
-    pub(crate) fn write_files(&self, main: &str, files: &Files) -> Result<(), String> {
+    pub(crate) fn write_files(&self, main: &str, files: &Files) -> Result<(), FolderError> {
         files
             .data
             .iter()
@@ -98,7 +107,7 @@ impl Folder {
         self.write(main, &files.main)
     }
 
-    pub(crate) fn write_map(&self, map: &Map) -> Result<(), String> {
+    pub(crate) fn write_map(&self, map: &Map) -> Result<(), FolderError> {
         self.write(map.file, &(map.lines.join("\n") + "\n"))
     }
 
@@ -113,10 +122,10 @@ impl Folder {
 
     /// Lets HAProxy check a configuration, with the rights that it runs with.
     pub(crate) async fn check(&self, files: &Files) -> Result<(), CheckError> {
-        self.write_files(CHECKED_FILE, files).map_err(CheckError::Failed)?;
+        self.write_files(CHECKED_FILE, files)?;
         // Their contents are of checked types. Those of a running HAProxy must stay.
         for map in files.maps.iter().filter(|map| !self.has(map.file)) {
-            self.write_map(map).map_err(CheckError::Failed)?;
+            self.write_map(map)?;
         }
         let mut command = program::command("haproxy");
         command.args(["-W", "-c", "-f", CHECKED_FILE]).current_dir(&self.path);
@@ -126,9 +135,7 @@ impl Folder {
         let Err(output) = program::output(&mut command, &[], CHECK_MAX).await else { return Ok(()) };
         Err(match super::alert(&output) {
             Some(why) => CheckError::Refused(why.to_owned()),
-            None => CheckError::Failed(format!(
-                "{output}; install the package haproxy, or leave this node out of `proxy.nodes`"
-            )),
+            None => CheckError::Program { output },
         })
     }
 }

@@ -6,9 +6,9 @@ pub(crate) mod ports;
 mod process;
 mod sockets;
 
-pub(crate) use folder::{CheckError, Folder, MAIN_FILE};
-pub(crate) use process::{Master, open_files_max};
-pub(crate) use sockets::{Sockets, Worker};
+pub(crate) use folder::{CheckError, Folder, FolderError, MAIN_FILE};
+pub(crate) use process::{Master, MasterError, open_files_max};
+pub(crate) use sockets::{SocketError, Sockets, Worker};
 
 use regrow_model::programs::{OLDEST_HAPROXY, ProgramVersion};
 use regrow_node::program;

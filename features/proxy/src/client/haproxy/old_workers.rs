@@ -1,13 +1,13 @@
 //! Measures and stops the workers from before a reload.
 
-use super::Sockets;
+use super::{SocketError, Sockets};
 use crate::decide::old_workers::OldWorker;
 use rustix::process::{Signal, kill_process};
 
 /// The newest first.
-pub(crate) async fn list(sockets: &Sockets) -> Result<Vec<OldWorker>, String> {
+pub(crate) async fn list(sockets: &Sockets) -> Result<Vec<OldWorker>, SocketError> {
     let mut workers = Vec::new();
-    for pid in sockets.old_workers().await.map_err(|error| error.text)? {
+    for pid in sockets.old_workers().await? {
         if let Some(connections) = sockets.old_connections(pid).await
             && let Some(bytes) = private_bytes(pid)
         {

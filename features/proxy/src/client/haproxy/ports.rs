@@ -1,12 +1,33 @@
 //! Ports are tried before HAProxy gets them: a reload that cannot bind one pauses all the others.
 
+use regrow_model::observed::WorldError;
 use regrow_node::port::{must_be_free, try_bind};
+use regrow_sys::error::reason;
 use std::collections::BTreeSet;
-use std::io::ErrorKind;
+use std::io::{self, ErrorKind};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
+/// Why HAProxy could not listen on an address.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ListenError {
+    /// Another program has the port.
+    #[error(transparent)]
+    Taken(WorldError),
+    #[error(
+        "cannot listen on {at}: {}; run the agent as root, or choose higher ports: `proxy: {{http: 8080, https: 8443}}`",
+        reason(error)
+    )]
+    Denied { at: SocketAddr, error: io::Error },
+    #[error("cannot listen on {at}: {}; check `proxy.address`", reason(error))]
+    Unusable { at: SocketAddr, error: io::Error },
+}
+
 /// The listeners for a port. `own`: the ports that HAProxy has now.
-pub(crate) fn listeners(address: Option<IpAddr>, port: u16, own: &BTreeSet<u16>) -> Result<Vec<SocketAddr>, String> {
+pub(crate) fn listeners(
+    address: Option<IpAddr>,
+    port: u16,
+    own: &BTreeSet<u16>,
+) -> Result<Vec<SocketAddr>, ListenError> {
     let all = [Ipv4Addr::UNSPECIFIED.into(), Ipv6Addr::UNSPECIFIED.into()];
     let addresses = match address {
         Some(address) => vec![address],
@@ -17,17 +38,15 @@ pub(crate) fn listeners(address: Option<IpAddr>, port: u16, own: &BTreeSet<u16>)
     let listener = |ip: IpAddr| {
         let at = SocketAddr::new(ip, port);
         let Err(error) = try_bind(at) else { return Ok(at) };
-        let hint = match error.kind() {
-            ErrorKind::AddrInUse if own.contains(&port) => return Ok(at),
+        match error.kind() {
+            ErrorKind::AddrInUse if own.contains(&port) => Ok(at),
             ErrorKind::AddrInUse => {
-                return must_be_free(&ip.to_string(), port, "cannot listen").map(|()| at).map_err(|it| it.text);
+                must_be_free(&ip.to_string(), port, "cannot listen").map_err(ListenError::Taken)?;
+                Ok(at)
             }
-            ErrorKind::PermissionDenied => {
-                "run the agent as root, or choose higher ports: `proxy: {http: 8080, https: 8443}`"
-            }
-            _ => "check `proxy.address`",
-        };
-        Err(format!("cannot listen on {at}: {}; {hint}", regrow_sys::error::reason(&error)))
+            ErrorKind::PermissionDenied => Err(ListenError::Denied { at, error }),
+            _ => Err(ListenError::Unusable { at, error }),
+        }
     };
     addresses.into_iter().map(listener).collect()
 }

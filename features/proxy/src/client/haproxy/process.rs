@@ -3,6 +3,7 @@
 use super::{Folder, MAIN_FILE};
 use crate::decide::config::MASTER_SOCKET;
 use regrow_agent::daemon::Daemon;
+use regrow_model::observed::WorldError;
 use regrow_model::process::Process;
 use regrow_model::proxy::{FOLDER, LOG_NAME};
 use regrow_model::spec::{Limits, Logs};
@@ -21,6 +22,24 @@ const POLL: Duration = Duration::from_millis(10);
 
 pub(crate) struct Master(Daemon);
 
+/// Why the master does not run, or does not have the new configuration.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum MasterError {
+    /// The records of its process cannot be opened.
+    #[error("{0}")]
+    Open(String),
+    #[error("{0}")]
+    Start(String),
+    /// The old worker may still serve.
+    #[error(transparent)]
+    Reload(WorldError),
+    #[error("HAProxy does not answer; see `regrow logs {LOG_NAME}`")]
+    Timeout,
+    /// `status`: its exit code or signal, in words. `alert`: the first reason in its output.
+    #[error("HAProxy {status}{}; see `regrow logs {LOG_NAME}`", after_colon(alert.as_deref()))]
+    Exited { status: String, alert: Option<String> },
+}
+
 impl Master {
     /// Whether this data folder has ever had one.
     pub(crate) fn may_exist(data: &Path) -> bool {
@@ -28,8 +47,8 @@ impl Master {
     }
 
     /// Takes over the one that runs, if any.
-    pub(crate) async fn open(data: &Path) -> Result<Master, String> {
-        Daemon::open(&data.join(FOLDER), LOG_NAME).await.map(Master)
+    pub(crate) async fn open(data: &Path) -> Result<Master, MasterError> {
+        Daemon::open(&data.join(FOLDER), LOG_NAME).await.map(Master).map_err(MasterError::Open)
     }
 
     pub(crate) fn runs(&self) -> bool {
@@ -42,7 +61,7 @@ impl Master {
     }
 
     /// Starts it or reloads it, and waits until the new worker answers.
-    pub(crate) async fn load(&mut self, folder: &Folder) -> Result<(), String> {
+    pub(crate) async fn load(&mut self, folder: &Folder) -> Result<(), MasterError> {
         let sockets = folder.sockets();
         let running = self.0.process();
         if running.is_none() {
@@ -50,7 +69,7 @@ impl Master {
         }
         let loaded = async {
             if let Some(master) = running {
-                regrow_node::haproxy::reload(&sockets.admin, master, LOAD_MAX).await.map_err(|error| error.text)?;
+                regrow_node::haproxy::reload(&sockets.admin, master, LOAD_MAX).await.map_err(MasterError::Reload)?;
             }
             while sockets.worker().await.is_err() {
                 tokio::time::sleep(POLL).await;
@@ -58,18 +77,16 @@ impl Master {
             Ok(())
         };
         tokio::select! {
-            result = tokio::time::timeout(LOAD_MAX, loaded) => {
-                result.unwrap_or_else(|_| Err(format!("HAProxy does not answer; see `regrow logs {LOG_NAME}`")))
-            }
-            why = self.exited() => Err(why),
+            result = tokio::time::timeout(LOAD_MAX, loaded) => result.unwrap_or(Err(MasterError::Timeout)),
+            error = self.exited() => Err(error),
         }
     }
 
     /// Waits until it has ended, and says how.
-    pub(crate) async fn exited(&mut self) -> String {
+    pub(crate) async fn exited(&mut self) -> MasterError {
         let exit = self.0.exited().await;
-        let why = super::alert(&exit.tail).map(|why| format!(": {why}")).unwrap_or_default();
-        format!("HAProxy {exit}{why}; see `regrow logs {LOG_NAME}`")
+        let alert = super::alert(&exit.tail).map(str::to_owned);
+        MasterError::Exited { status: exit.to_string(), alert }
     }
 
     /// Closes the listeners, and gives open connections `grace`.
@@ -77,7 +94,7 @@ impl Master {
         self.0.stop("USR1", grace).await;
     }
 
-    async fn start(&mut self, folder: &Folder) -> Result<(), String> {
+    async fn start(&mut self, folder: &Folder) -> Result<(), MasterError> {
         let socket = format!("unix@{MASTER_SOCKET},mode,600");
         let process = Process {
             command: ["haproxy", "-W", "-db", "-S", &socket, "-f", MAIN_FILE].map(str::to_owned).into(),
@@ -92,11 +109,15 @@ impl Master {
             logs: (&Logs::default()).into(),
             data: Vec::new(),
         };
-        self.0.start(process).await
+        self.0.start(process).await.map_err(MasterError::Start)
     }
 }
 
 /// The limit for each process of the proxy.
 pub(crate) fn open_files_max() -> u64 {
     getrlimit(Resource::Nofile).maximum.map_or(OPEN_FILES_MAX, |most| most.min(OPEN_FILES_MAX))
+}
+
+fn after_colon(alert: Option<&str>) -> String {
+    alert.map(|alert| format!(": {alert}")).unwrap_or_default()
 }

@@ -7,6 +7,7 @@ use regrow_agent::daemon::Daemon;
 use regrow_model::process::Process;
 use regrow_model::proxy::{BUFFER_FOLDER, BUFFER_LOG_NAME};
 use regrow_model::spec::{Limits, Logs};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -19,20 +20,31 @@ pub(super) struct Buffer {
     daemon: Option<Daemon>,
 }
 
+/// Why the buffer has not started.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum BufferError {
+    /// The records of its process cannot be opened.
+    #[error("{0}")]
+    Open(String),
+    #[error("cannot create {}: {error}", path.display())]
+    Create { path: PathBuf, error: io::Error },
+    #[error("{0}")]
+    Start(String),
+}
+
 impl Buffer {
     pub(super) fn new(data: &Path) -> Buffer {
         Buffer { folder: data.join(BUFFER_FOLDER), daemon: None }
     }
 
     /// Starts it unless it runs.
-    pub(super) async fn start(&mut self, haproxy: &Folder) -> Result<(), String> {
+    pub(super) async fn start(&mut self, haproxy: &Folder) -> Result<(), BufferError> {
         let directory = self.folder.join("bodies");
         let daemon = self.open().await?;
         if daemon.process().is_some() {
             return Ok(());
         }
-        std::fs::create_dir_all(&directory)
-            .map_err(|error| format!("cannot create {}: {error}", directory.display()))?;
+        std::fs::create_dir_all(&directory).map_err(|error| BufferError::Create { path: directory.clone(), error })?;
         tracing::debug!("starting the buffer of the proxy");
         let process = Process {
             command: vec![OWN_PROGRAM.to_owned(), COMMAND.to_owned(), haproxy.path().display().to_string()],
@@ -47,7 +59,7 @@ impl Buffer {
             logs: (&Logs::default()).into(),
             data: Vec::new(),
         };
-        daemon.start(process).await
+        daemon.start(process).await.map_err(BufferError::Start)
     }
 
     /// Also stops one that an earlier agent has started.
@@ -65,10 +77,11 @@ impl Buffer {
         format!("the proxy's buffer {}; see `regrow logs {BUFFER_LOG_NAME}`", daemon.exited().await)
     }
 
-    async fn open(&mut self) -> Result<&mut Daemon, String> {
-        Ok(match self.daemon.take() {
-            Some(daemon) => self.daemon.insert(daemon),
-            None => self.daemon.insert(Daemon::open(&self.folder, BUFFER_LOG_NAME).await?),
-        })
+    async fn open(&mut self) -> Result<&mut Daemon, BufferError> {
+        let daemon = match self.daemon.take() {
+            Some(daemon) => daemon,
+            None => Daemon::open(&self.folder, BUFFER_LOG_NAME).await.map_err(BufferError::Open)?,
+        };
+        Ok(self.daemon.insert(daemon))
     }
 }

@@ -1,6 +1,7 @@
 //! Brings certificates and the account's thumbprint to HAProxy: into files for its next start, and through its socket for now.
 
-use crate::client::haproxy::{CheckError, Folder};
+use super::RoundError;
+use crate::client::haproxy::{CheckError, Folder, FolderError};
 use crate::decide::config::{ACCOUNT_MAP, CERTIFICATE_LIST, Config, Files};
 use regrow_agent::Agent;
 use regrow_control::features::route;
@@ -22,6 +23,22 @@ pub(super) struct Certificates {
     thumbprint: String,
 }
 
+/// Why a new certificate is not in its file. The file keeps the previous certificate.
+#[derive(Debug, thiserror::Error)]
+enum InstallError {
+    /// This node cannot decrypt the private key.
+    #[error("{0}")]
+    Unseal(String),
+    /// With HAProxy's reason.
+    #[error("{0}")]
+    Refused(String),
+    /// HAProxy could not check the certificate.
+    #[error(transparent)]
+    Unchecked(CheckError),
+    #[error(transparent)]
+    Folder(#[from] FolderError),
+}
+
 impl Certificates {
     /// Writes the files that have changed. One that cannot be had stays as it is, and its routes are named in `state`.
     pub(super) async fn write(
@@ -31,7 +48,7 @@ impl Certificates {
         view: &View,
         loaded: &Config,
         state: &mut ProxyState,
-    ) -> Result<(), String> {
+    ) -> Result<(), FolderError> {
         self.thumbprint = thumbprint(view).to_owned();
         folder.write(ACCOUNT_MAP, &format!("thumbprint {}\n", self.thumbprint))?;
         let mut needed = loaded.secure_domains();
@@ -52,7 +69,7 @@ impl Certificates {
     }
 
     /// Each certificate serves only its own domain, whatever other names it has.
-    pub(super) fn list(&self, folder: &Folder, config: &mut Config) -> Result<(), String> {
+    pub(super) fn list(&self, folder: &Folder, config: &mut Config) -> Result<(), FolderError> {
         config.except_own_certificates(|domain| folder.has(&file(domain)));
         let present = config.secure_domains().into_iter().filter(|domain| folder.has(&file(domain)));
         let lines = present.map(|domain| format!("{} {}\n", file(domain), config.filters(domain)));
@@ -60,7 +77,7 @@ impl Certificates {
     }
 
     /// Gives the worker the certificates of this configuration, and removes all others.
-    pub(super) async fn send(&mut self, folder: &Folder, config: &Config) -> Result<(), String> {
+    pub(super) async fn send(&mut self, folder: &Folder, config: &Config) -> Result<(), RoundError> {
         let sockets = folder.sockets();
         sockets.set_thumbprint(&self.thumbprint).await?;
         if config.https.is_empty() {
@@ -94,20 +111,21 @@ impl Certificates {
         domain: &Domain,
         issued_for: &Domain,
         issued: &IssuedCertificate,
-    ) -> Result<(), String> {
+    ) -> Result<(), InstallError> {
         let (digest, file) = (Digest::of([issued.chain.as_bytes()]), file(domain));
         if self.written.get(domain) == Some(&digest) && folder.has(&file) {
             return Ok(());
         }
-        let key = agent.unseal(&key_label(issued_for), &issued.key).await?;
+        let key = agent.unseal(&key_label(issued_for), &issued.key).await.map_err(InstallError::Unseal)?;
         let pem = Secret::new(issued.chain.clone() + key.expose());
         // This node's OpenSSL may find it too weak, and would then refuse the whole configuration.
         if matches!(issued.issuer, Issuer::Secrets(_)) {
             folder.write(CHECKED_FILE, pem.expose())?;
-            folder
-                .check(&Files::with_certificate(CHECKED_FILE))
-                .await
-                .map_err(|(CheckError::Refused(why) | CheckError::Failed(why))| why)?;
+            match folder.check(&Files::with_certificate(CHECKED_FILE)).await {
+                Ok(()) => {}
+                Err(CheckError::Refused(reason)) => return Err(InstallError::Refused(reason)),
+                Err(error) => return Err(InstallError::Unchecked(error)),
+            }
         }
         folder.write(&file, pem.expose())?;
         self.written.insert(domain.clone(), digest);

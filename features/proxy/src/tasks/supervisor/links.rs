@@ -1,6 +1,6 @@
 //! Tells the node which calls to services HAProxy takes, so that their callers can start.
 
-use super::Supervisor;
+use super::{RoundError, Supervisor};
 use regrow_control::features::network::NodeRouting;
 use regrow_model::link::{CallOrigin, LOOPBACK, PORT, Served};
 use regrow_node::port::must_be_free;
@@ -29,7 +29,10 @@ impl Supervisor {
     }
 
     pub(super) fn publish_links(&self, routing: &NodeRouting) {
-        let loaded = self.links.as_ref().map_or(Ok(()), |(_, loaded)| loaded.clone());
+        let loaded = match &self.links {
+            Some((_, Err(error))) => Err(error.to_string()),
+            Some((_, Ok(()))) | None => Ok(()),
+        };
         let served: Served =
             routing.served.iter().map(|(link, kernel)| (*link, kernel.clone().and(loaded.clone()))).collect();
         self.proxy
@@ -43,10 +46,10 @@ impl Supervisor {
 
 /// A reload that cannot bind one address pauses all the others. Only a program that listens on all addresses can be in the way,
 /// so any address that HAProxy does not have shows it.
-pub(super) fn check_port(routing: &NodeRouting) -> Result<(), String> {
-    match routing.links.is_empty() {
-        true => Ok(()),
-        false => must_be_free(&LOOPBACK.network().to_string(), PORT, "cannot listen for calls to services")
-            .map_err(|it| it.text),
+pub(super) fn check_port(routing: &NodeRouting) -> Result<(), RoundError> {
+    if routing.links.is_empty() {
+        return Ok(());
     }
+    let address = LOOPBACK.network().to_string();
+    must_be_free(&address, PORT, "cannot listen for calls to services").map_err(RoundError::LinkPort)
 }

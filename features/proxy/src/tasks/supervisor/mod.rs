@@ -11,14 +11,18 @@ mod updates;
 pub(crate) use certificates::thumbprint;
 
 use crate::Proxy;
-use crate::client::haproxy::{self, Folder, MAIN_FILE, Master, Sockets, Worker};
+use crate::client::haproxy::{
+    self, CheckError, Folder, FolderError, MAIN_FILE, Master, MasterError, SocketError, Sockets, Worker,
+};
 use crate::decide::config::{Config, DATA_PREFIX, Links, Map};
 use crate::decide::rotation::Rotation;
+use crate::tasks::traffic::TrafficError;
 use buffer::Buffer;
 use certificates::Certificates;
 use regrow_agent::Ticker;
 use regrow_control::features::network::NodeRouting;
 use regrow_control::features::route::{self, Inputs};
+use regrow_model::observed::WorldError;
 use regrow_model::proxy::ProxyState;
 use regrow_model::{Digest, Key, Name, View};
 use regrow_node::clock::now;
@@ -48,13 +52,31 @@ pub(crate) struct Supervisor {
     checks: RouteChecks,
     certificates: Certificates,
     /// The links of the last round, and whether HAProxy has them.
-    links: Option<(Links, Result<(), String>)>,
+    links: Option<(Links, Result<(), Arc<RoundError>>)>,
     retry_at: Option<Instant>,
     updates: Updates,
     /// Everything stops, so no request can be answered any more.
     is_halting: bool,
     /// The node is drained or leaves, which `health_path` shows.
     is_drained: bool,
+}
+
+/// Why a round has not brought HAProxy up to date.
+#[derive(Debug, thiserror::Error)]
+enum RoundError {
+    #[error(transparent)]
+    Folder(#[from] FolderError),
+    #[error(transparent)]
+    Check(#[from] CheckError),
+    #[error(transparent)]
+    Master(#[from] MasterError),
+    #[error(transparent)]
+    Socket(#[from] SocketError),
+    #[error(transparent)]
+    Traffic(#[from] TrafficError),
+    /// Another program has the port for calls to services. HAProxy keeps the links that it has.
+    #[error(transparent)]
+    LinkPort(WorldError),
 }
 
 pub(crate) async fn run(supervisor: Arc<Mutex<Supervisor>>, mut ticker: Ticker) {
@@ -170,9 +192,9 @@ impl Supervisor {
                 self.proxy.state.send_modify(|state| state.get_or_insert_default().problem = Some(why));
                 self.retry_at = Some(Instant::now() + RETRY);
             }
-            Some(why) = exited => {
-                tracing::error!("{why}");
-                self.proxy.state.send_modify(|state| state.get_or_insert_default().problem = Some(why));
+            Some(error) = exited => {
+                tracing::error!("{error}");
+                self.proxy.state.send_modify(|state| state.get_or_insert_default().problem = Some(error.to_string()));
                 self.retry_at = None;
                 self.detach().await;
             }
@@ -190,15 +212,28 @@ impl Supervisor {
         let links = routing.links.values().map(|link| link.service.clone()).collect();
         let mut state =
             ProxyState { version: serves_routes.then(|| route::version(&view)), links, ..ProxyState::default() };
-        let (links, usable) = (Links::of(routing), links::check_port(routing));
-        let result =
-            self.converge(&view, if usable.is_ok() { &links } else { &self.loaded.links }.clone(), &mut state).await;
-        let served = if self.runs() && self.loaded.links == links { Ok(()) } else { usable.and(result.clone()) };
+        let links = Links::of(routing);
+        let port_check = links::check_port(routing).map_err(Arc::new);
+        let usable_links = if port_check.is_ok() { links.clone() } else { self.loaded.links.clone() };
+        let converged = self.converge(&view, usable_links, &mut state).await.map_err(Arc::new);
+        let has_links = self.runs() && self.loaded.links == links;
+        let served = if has_links { Ok(()) } else { port_check.and(converged.clone()) };
         // Containers that can do with Docker's own names are no reason for an alarm.
         let is_required = routing.links.values().any(|link| link.is_required);
-        let result = if serves_routes { result } else { Ok(()) }.and(if is_required { served.clone() } else { Ok(()) });
+        let result = if serves_routes && converged.is_err() {
+            converged
+        } else if is_required {
+            served.clone()
+        } else {
+            Ok(())
+        };
         ticker.report(&result);
-        state.problem = result.err().or(state.problem).or(haproxy::too_old().await.filter(|_| serves_routes));
+        if let Err(error) = result {
+            state.problem = Some(error.to_string());
+        }
+        if serves_routes && state.problem.is_none() {
+            state.problem = haproxy::too_old().await;
+        }
         if !self.runs() {
             self.detach().await;
         }
@@ -209,7 +244,7 @@ impl Supervisor {
     }
 
     /// Errors: the reason why nothing was changed. Problems that leave the rest working go into `state`.
-    async fn converge(&mut self, view: &View, links: Links, state: &mut ProxyState) -> Result<(), String> {
+    async fn converge(&mut self, view: &View, links: Links, state: &mut ProxyState) -> Result<(), RoundError> {
         let (proxy, folder) = (self.proxy.clone(), self.open().await?);
         let sockets = folder.sockets();
         let worker = if self.runs() { sockets.worker().await.ok() } else { None };
@@ -251,7 +286,7 @@ impl Supervisor {
     }
 
     /// Changes the certificates and the domains of the running worker.
-    async fn send(&mut self, folder: &Folder, config: &Config) -> Result<(), String> {
+    async fn send(&mut self, folder: &Folder, config: &Config) -> Result<(), RoundError> {
         self.certificates.send(folder, config).await?;
         let before = std::mem::take(&mut self.maps);
         let maps = config.maps();
@@ -264,7 +299,7 @@ impl Supervisor {
         Ok(())
     }
 
-    async fn open(&mut self) -> Result<Folder, String> {
+    async fn open(&mut self) -> Result<Folder, RoundError> {
         let data = &self.proxy.agent.data;
         if self.master.is_none() && !self.master.insert(Master::open(data).await?).runs() {
             // Its socket is in that folder.
@@ -280,7 +315,7 @@ impl Supervisor {
     }
 
     /// Reads a worker's servers unless they are known, and brings them up to date.
-    async fn attach(&self, known: &mut Option<Rotation>, sockets: &Sockets, worker: &Worker) -> Result<(), String> {
+    async fn attach(&self, known: &mut Option<Rotation>, sockets: &Sockets, worker: &Worker) -> Result<(), RoundError> {
         self.proxy.sockets.send_replace(Some(sockets.clone()));
         known.take_if(|rotation| rotation.worker != worker.pid);
         if known.is_none() {
@@ -292,7 +327,7 @@ impl Supervisor {
         Ok(())
     }
 
-    async fn load(&mut self, folder: &Folder, config: Config) -> Result<(), String> {
+    async fn load(&mut self, folder: &Folder, config: Config) -> Result<(), RoundError> {
         let (proxy, sockets) = (self.proxy.clone(), folder.sockets());
         folder.check(&config.render(|_, _| Default::default())).await?;
         // The old worker's counters end here.
@@ -309,11 +344,12 @@ impl Supervisor {
         // Before the reload: an agent that is killed during it must know the new ports as HAProxy's own.
         let before = self.remember(folder, config)?;
         let master = self.master.as_mut().expect("`open` comes first");
-        if let Err(why) = master.load(folder).await {
+        if let Err(error) = master.load(folder).await {
             if sockets.worker().await.is_err() {
                 master.stop(RETRY).await;
             }
-            return self.remember(folder, before).and(Err(why));
+            self.remember(folder, before)?;
+            return Err(error.into());
         }
         let (routes, names) = (counted(self.loaded.routes.len(), "route"), self.loaded.links.count());
         match names {
@@ -329,7 +365,7 @@ impl Supervisor {
     }
 
     /// Returns the configuration before.
-    fn remember(&mut self, folder: &Folder, config: Config) -> Result<Config, String> {
+    fn remember(&mut self, folder: &Folder, config: Config) -> Result<Config, FolderError> {
         folder.write(LOADED_FILE, &serde_json::to_string(&config).expect("a configuration always serialises"))?;
         Ok(std::mem::replace(&mut self.loaded, config))
     }

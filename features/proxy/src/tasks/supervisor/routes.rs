@@ -1,9 +1,11 @@
 //! Finds the part of the spec that this node can serve.
 
-use crate::client::haproxy::{CheckError, Folder, ports};
+use crate::client::haproxy::ports::{self, ListenError};
+use crate::client::haproxy::{CheckError, Folder};
 use crate::decide::config::{AgentListener, Config, ServedRoute};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use regrow_agent::Agent;
+use regrow_client::exit::Failure;
 use regrow_client::keys;
 use regrow_control::features::route;
 use regrow_model::app::owner;
@@ -18,6 +20,21 @@ use std::net::SocketAddr;
 #[derive(Default)]
 pub(super) struct RouteChecks(BTreeMap<Name, (ServedRoute, String)>);
 
+/// Why this node cannot serve a route. Other routes are not affected.
+#[derive(Debug, thiserror::Error)]
+enum RouteError {
+    /// The secret with its password cannot be read.
+    #[error("{0}")]
+    Password(String),
+    #[error(transparent)]
+    Listen(#[from] ListenError),
+    #[error("the web page needs an agent with keys and an HTTP listener: see `regrow init`, and --http")]
+    NoHttpsListener,
+    /// The agent's CA certificate cannot be read.
+    #[error(transparent)]
+    CaFile(Failure),
+}
+
 impl RouteChecks {
     /// The configuration to run. Each route and listener that cannot be used is named in `state`, and stays as in `loaded`.
     pub(super) async fn usable(
@@ -27,7 +44,7 @@ impl RouteChecks {
         view: &View,
         (loaded, own_ports): (&Config, &BTreeSet<u16>),
         state: &mut ProxyState,
-    ) -> Result<Config, String> {
+    ) -> Result<Config, CheckError> {
         let settings = if view.cluster.is_some() { route::settings(view) } else { loaded.settings.clone() };
         let (address, mut config, mut refused) =
             (settings.address, Config { settings, ..Config::default() }, BTreeMap::new());
@@ -36,7 +53,7 @@ impl RouteChecks {
             let app = owner(view, &Ref::new(Kind::Route, name)).cloned();
             match prepare(agent, &route.spec, app, listeners).await {
                 Ok(route) => _ = config.routes.insert(name.clone(), route),
-                Err(why) => _ = refused.insert(name.clone(), why),
+                Err(error) => _ = refused.insert(name.clone(), error.to_string()),
             }
         }
         self.check(folder, &config, loaded).await?;
@@ -56,8 +73,8 @@ impl RouteChecks {
         state.refused.extend(refused);
 
         let mut listen = |port, old: &Vec<SocketAddr>| {
-            listeners(port).unwrap_or_else(|why| {
-                state.problem.get_or_insert(why);
+            listeners(port).unwrap_or_else(|error| {
+                state.problem.get_or_insert(error.to_string());
                 if is_held(old) { old.clone() } else { Vec::new() }
             })
         };
@@ -71,7 +88,7 @@ impl RouteChecks {
     }
 
     /// Checks the changed routes together, and halves each set that fails.
-    async fn check(&mut self, folder: &Folder, config: &Config, loaded: &Config) -> Result<(), String> {
+    async fn check(&mut self, folder: &Folder, config: &Config, loaded: &Config) -> Result<(), CheckError> {
         self.0.retain(|name, (route, _)| config.routes.get(name) == Some(route));
         let changed = config
             .routes
@@ -86,8 +103,8 @@ impl RouteChecks {
         while let Some(routes) = suspects.pop().filter(|routes| !routes.is_empty()) {
             let why = match folder.check(&only(routes)).await {
                 Ok(()) => continue,
-                Err(CheckError::Failed(why)) => return Err(why),
                 Err(CheckError::Refused(why)) => why,
+                Err(error) => return Err(error),
             };
             if routes.len() == changed.len() {
                 // If it fails without any route, none is to blame.
@@ -112,11 +129,12 @@ async fn prepare(
     agent: &Agent,
     route: &Route,
     app: Option<Name>,
-    listeners: impl Fn(u16) -> Result<Vec<SocketAddr>, String>,
-) -> Result<ServedRoute, String> {
+    listeners: impl Fn(u16) -> Result<Vec<SocketAddr>, ListenError>,
+) -> Result<ServedRoute, RouteError> {
     let mut login = None;
     if let Some(Password { user, secret }) = &route.password {
-        let credentials = BASE64_STANDARD.encode(format!("{user}:{}", agent.secret(secret).await?.expose()));
+        let password = agent.secret(secret).await.map_err(RouteError::Password)?;
+        let credentials = BASE64_STANDARD.encode(format!("{user}:{}", password.expose()));
         login = Some(hex::encode(digest(&SHA256, credentials.as_bytes())));
     }
     let listen = route.port.map(listeners).transpose()?.unwrap_or_default();
@@ -125,9 +143,9 @@ async fn prepare(
 }
 
 /// An agent without keys asks for no login, so its page must not become public.
-fn https_listener(agent: &Agent) -> Result<AgentListener, String> {
-    let missing = "the web page needs an agent with keys and an HTTP listener: see `regrow init`, and --http";
-    let address = regrow_client::target::https_listener(&agent.data).ok_or(missing)?;
-    let authority = keys::Folder::of(&agent.data).read_if_there(keys::CA).map_err(|failure| failure.message)?;
-    Ok(AgentListener { address, authority: authority.ok_or(missing)? })
+fn https_listener(agent: &Agent) -> Result<AgentListener, RouteError> {
+    let address = regrow_client::target::https_listener(&agent.data).ok_or(RouteError::NoHttpsListener)?;
+    let authority = keys::Folder::of(&agent.data).read_if_there(keys::CA).map_err(RouteError::CaFile)?;
+    let authority = authority.ok_or(RouteError::NoHttpsListener)?;
+    Ok(AgentListener { address, authority })
 }
