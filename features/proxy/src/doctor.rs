@@ -65,7 +65,9 @@ async fn check(view: &View, issuers: &Issuers<'_>, domain: &Domain) -> Finding {
             None => Finding::ok(format!("{domain} leads to this cluster")),
         })
     };
-    let finding =
-        tokio::time::timeout(CHECK_MAX, finding).await.unwrap_or_else(|_| Err("DNS does not answer".to_owned()));
-    finding.unwrap_or_else(|why| Finding::problem(format!("{domain}: {why}")))
+    match tokio::time::timeout(CHECK_MAX, finding).await {
+        Ok(Ok(finding)) => finding,
+        Ok(Err(error)) => Finding::problem(format!("{domain}: {error}")),
+        Err(_) => Finding::problem(format!("{domain}: DNS does not answer")),
+    }
 }

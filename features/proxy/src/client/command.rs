@@ -17,6 +17,20 @@ pub(crate) struct UserCommand<'a> {
     root: &'a str,
 }
 
+/// Why a user's command has not succeeded. No text has the value of a secret.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum CommandError {
+    /// One of its secrets cannot be read, so it was not started.
+    #[error("{0}")]
+    Secret(String),
+    /// It could not be started, or did not run to its end.
+    #[error("{0}")]
+    Unfinished(String),
+    /// It has exited with an error. With the end of its output.
+    #[error("{0}")]
+    Failed(String),
+}
+
 impl<'a> UserCommand<'a> {
     /// Errors: a secret cannot be read.
     pub(crate) async fn new(
@@ -24,12 +38,13 @@ impl<'a> UserCommand<'a> {
         words: &'a [String],
         secrets: &BTreeMap<String, spec::Secret>,
         root: &'a str,
-    ) -> Result<UserCommand<'a>, String> {
-        Ok(UserCommand { words, secrets: agent.secrets.all(secrets, root).await?, root })
+    ) -> Result<UserCommand<'a>, CommandError> {
+        let secrets = agent.secrets.all(secrets, root).await.map_err(CommandError::Secret)?;
+        Ok(UserCommand { words, secrets, root })
     }
 
     /// Errors: the end of its output, without the secrets.
-    pub(crate) async fn run(&self, arguments: &[&str]) -> Result<(), String> {
+    pub(crate) async fn run(&self, arguments: &[&str]) -> Result<(), CommandError> {
         let mut command = self.words.to_vec();
         command.extend(arguments.iter().map(|argument| (*argument).to_owned()));
         let environment: Vec<_> =
@@ -42,11 +57,11 @@ impl<'a> UserCommand<'a> {
             timeout: RUN_MAX,
             leftovers: Leftovers::Kill,
         };
-        let why = match run(exec).await {
-            Ok(ran) if ran.status.success() => return Ok(()),
-            Ok(ran) => ran.says(),
-            Err(error) => error.text,
-        };
-        Err(Mask::new(self.secrets.values()).masked(why))
+        let masked = |text| Mask::new(self.secrets.values()).masked(text);
+        match run(exec).await {
+            Ok(ran) if ran.status.success() => Ok(()),
+            Ok(ran) => Err(CommandError::Failed(masked(ran.says()))),
+            Err(error) => Err(CommandError::Unfinished(masked(error.text))),
+        }
     }
 }

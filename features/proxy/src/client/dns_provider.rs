@@ -1,5 +1,6 @@
 //! The records of one name at the provider of `proxy.dns`.
 
+use super::resolver::{LookupError, lookup};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use dns_update::providers::rfc2136::DnsAddress;
 use dns_update::providers::route53::Route53Config;
@@ -36,7 +37,11 @@ pub(crate) enum ProviderError {
     #[error("`proxy.dns.token` is not base64; it must be the `secret` of the TSIG key alone")]
     TsigSecret,
     #[error("cannot find the address of `proxy.dns.server`: {0}")]
-    Server(String),
+    ServerLookup(LookupError),
+    #[error("cannot find the address of `proxy.dns.server`: it is missing")]
+    NoServer,
+    #[error("cannot find the address of `proxy.dns.server`: it has none")]
+    NoServerAddress,
     #[error("this node has no certificates of authorities; install the package ca-certificates")]
     NoRoots,
     #[error("cannot find its zone ({0}); list the provider's zones in `proxy.dns.zones`")]
@@ -238,9 +243,9 @@ async fn has_roots() -> bool {
 }
 
 async fn server(settings: &PublicDns) -> Result<DnsAddress, ProviderError> {
-    let (host, port) = settings.server_address().ok_or_else(|| ProviderError::Server("it is missing".to_owned()))?;
-    let addresses = super::resolver::lookup(&host).await.map_err(ProviderError::Server)?;
-    let address = addresses.first().ok_or_else(|| ProviderError::Server("it has none".to_owned()))?;
+    let (host, port) = settings.server_address().ok_or(ProviderError::NoServer)?;
+    let addresses = lookup(&host).await.map_err(ProviderError::ServerLookup)?;
+    let address = addresses.first().ok_or(ProviderError::NoServerAddress)?;
     Ok(DnsAddress::Tcp((*address, port).into()))
 }
 

@@ -1,6 +1,6 @@
 //! The cluster's authority for names that no public one certifies.
 
-use super::x509::{failed, key_pair};
+use super::x509::{X509Error, key_pair};
 use rcgen::{
     BasicConstraints, CertificateParams, CidrSubnet, DistinguishedName, DnType, ExtendedKeyUsagePurpose,
     GeneralSubtree, IsCa, Issuer, KeyUsagePurpose, NameConstraints,
@@ -14,7 +14,7 @@ const AUTHORITY_DAYS: u32 = 20 * 365;
 const CERTIFICATE_DAYS: u32 = 90;
 
 /// The authority's certificate. It is limited to the private zones, so that trusting it gives the cluster no power over other sites.
-pub(crate) fn create(cluster: &Name, key: &Secret, now: Time) -> Result<String, String> {
+pub(crate) fn create(cluster: &Name, key: &Secret, now: Time) -> Result<String, X509Error> {
     let name = format!("Regrow proxy {:.40} {:08x}", cluster.as_str(), regrow_sys::random::random() as u32);
     let mut params = params(Vec::new(), &name, AUTHORITY_DAYS, now)?;
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
@@ -24,7 +24,7 @@ pub(crate) fn create(cluster: &Name, key: &Secret, now: Time) -> Result<String, 
         permitted_subtrees: Domain::private_zones().map(|zone| GeneralSubtree::DnsName(zone.to_owned())).into(),
         excluded_subtrees: addresses.map(GeneralSubtree::IpAddress).into(),
     });
-    Ok(params.self_signed(&key_pair(key)?).map_err(failed)?.pem())
+    Ok(params.self_signed(&key_pair(key)?)?.pem())
 }
 
 /// A certificate for a domain with this key.
@@ -34,17 +34,17 @@ pub(crate) fn issue(
     domain: &Domain,
     key: &Secret,
     now: Time,
-) -> Result<String, String> {
-    let issuer = Issuer::from_ca_cert_pem(authority, key_pair(authority_key)?).map_err(failed)?;
+) -> Result<String, X509Error> {
+    let issuer = Issuer::from_ca_cert_pem(authority, key_pair(authority_key)?)?;
     let mut params = params(vec![domain.to_string()], &format!("{domain:.64}"), CERTIFICATE_DAYS, now)?;
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
     params.use_authority_key_identifier_extension = true;
-    Ok(params.signed_by(&key_pair(key)?, &issuer).map_err(failed)?.pem())
+    Ok(params.signed_by(&key_pair(key)?, &issuer)?.pem())
 }
 
-fn params(names: Vec<String>, common_name: &str, days: u32, now: Time) -> Result<CertificateParams, String> {
-    let mut params = CertificateParams::new(names).map_err(failed)?;
+fn params(names: Vec<String>, common_name: &str, days: u32, now: Time) -> Result<CertificateParams, X509Error> {
+    let mut params = CertificateParams::new(names)?;
     params.distinguished_name = DistinguishedName::new();
     params.distinguished_name.push(DnType::CommonName, common_name);
     let now = rcgen::date_time_ymd(1970, 1, 1) + Duration::from_secs(now.0 / 1_000);

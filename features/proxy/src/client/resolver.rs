@@ -2,6 +2,7 @@
 
 use regrow_sys::lock;
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
@@ -22,6 +23,15 @@ pub(crate) struct Resolver {
 struct Host {
     addresses: Vec<IpAddr>,
     asked: Option<Instant>,
+}
+
+/// Why the system's resolver has given no address.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum LookupError {
+    #[error("DNS does not answer")]
+    Timeout,
+    #[error("{}", resolver_reason(.0))]
+    Failed(io::Error),
 }
 
 impl Resolver {
@@ -60,10 +70,14 @@ impl Resolver {
 }
 
 /// Asks the system's resolver.
-pub(crate) async fn lookup(name: &str) -> Result<Vec<IpAddr>, String> {
-    let found = tokio::time::timeout(LOOKUP_MAX, tokio::net::lookup_host((name, 0)))
-        .await
-        .map_err(|_| "DNS does not answer")?;
-    let found = found.map_err(|error| error.to_string().rsplit(": ").next().unwrap_or_default().to_lowercase())?;
+pub(crate) async fn lookup(name: &str) -> Result<Vec<IpAddr>, LookupError> {
+    let response = tokio::time::timeout(LOOKUP_MAX, tokio::net::lookup_host((name, 0))).await;
+    let response = response.map_err(|_| LookupError::Timeout)?;
+    let found = response.map_err(LookupError::Failed)?;
     Ok(found.map(|it| it.ip()).collect::<BTreeSet<_>>().into_iter().collect())
+}
+
+/// The resolver's own words, without the prefix that the standard library adds.
+fn resolver_reason(error: &io::Error) -> String {
+    error.to_string().rsplit(": ").next().unwrap_or_default().to_lowercase()
 }

@@ -4,7 +4,8 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use rcgen::{CertificateParams, DistinguishedName, KeyPair};
 use regrow_client::keys::generate_key;
 use regrow_model::{Domain, Time};
-use regrow_text::{Secret, pem};
+use regrow_text::Secret;
+use regrow_text::pem::{self, PemError};
 use rustls::pki_types::PrivateKeyDer;
 use x509_parser::extensions::GeneralName;
 use x509_parser::time::ASN1Time;
@@ -17,26 +18,42 @@ pub(crate) struct Checked {
     pub(crate) not_after: Time,
 }
 
+/// Why a certificate or key cannot be used or made. The variants name where a key is from, and never hold the key.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum X509Error {
+    #[error(transparent)]
+    Pem(#[from] PemError),
+    #[error("{key_source}: the key is neither RSA with 2048 to 4096 bits, nor P-256, P-384 or Ed25519")]
+    UnsupportedKey { key_source: String },
+    #[error("{chain_source}: a certificate in it is damaged")]
+    Damaged { chain_source: String },
+    #[error("the certificate in {chain_source} does not fit the key in {key_source}")]
+    WrongKey { chain_source: String, key_source: String },
+    #[error("the certificate in {chain_source} is not for {domain}: its alternative names are {names:?}")]
+    WrongDomain { chain_source: String, domain: Domain, names: Vec<String> },
+    #[error("cannot make a key or certificate: {0}")]
+    Generate(#[from] rcgen::Error),
+}
+
 /// `chain` and `key` may be the same text, with its parts in any order. `sources` name them in errors.
-pub(crate) fn check(domain: &Domain, chain: &str, key: &Secret, sources: [&str; 2]) -> Result<Checked, String> {
-    let [source, key_source] = sources;
-    let mut chain = pem::certificates_in(source, chain).map_err(|error| error.to_string())?;
-    let key = pem::private_key_in(key_source, key.expose()).map_err(|error| error.to_string())?;
-    let signer = regrow_sys::tls::provider().key_provider.load_private_key(key.clone_key());
-    let signer = signer.map_err(|_| {
-        format!("{key_source}: the key is neither RSA with 2048 to 4096 bits, nor P-256, P-384 or Ed25519")
-    })?;
+pub(crate) fn check(domain: &Domain, chain: &str, key: &Secret, sources: [&str; 2]) -> Result<Checked, X509Error> {
+    let [chain_source, key_source] = sources.map(str::to_owned);
+    let mut chain = pem::certificates_in(&chain_source, chain)?;
+    let key = pem::private_key_in(&key_source, key.expose())?;
+    let Ok(signer) = regrow_sys::tls::provider().key_provider.load_private_key(key.clone_key()) else {
+        return Err(X509Error::UnsupportedKey { key_source });
+    };
     let parsed = chain.iter().map(|der| x509_parser::parse_x509_certificate(der).map(|(_, certificate)| certificate));
-    let parsed =
-        parsed.collect::<Result<Vec<_>, _>>().map_err(|_| format!("{source}: a certificate in it is damaged"))?;
+    let Ok(parsed) = parsed.collect::<Result<Vec<_>, _>>() else { return Err(X509Error::Damaged { chain_source }) };
     let own = parsed.iter().position(|it| signer.public_key().as_deref() == Some(it.public_key().raw));
-    let own = own.ok_or_else(|| format!("the certificate in {source} does not fit the key in {key_source}"))?;
+    let Some(own) = own else { return Err(X509Error::WrongKey { chain_source, key_source }) };
 
     let names = parsed[own].subject_alternative_name().into_iter().flatten().flat_map(|it| &it.value.general_names);
     let names: Vec<&str> =
         names.filter_map(|name| if let GeneralName::DNSName(name) = name { Some(*name) } else { None }).collect();
     if !names.iter().any(|name| domain.is_covered_by(name)) {
-        return Err(format!("the certificate in {source} is not for {domain}: its alternative names are {names:?}"));
+        let names = names.into_iter().map(str::to_owned).collect();
+        return Err(X509Error::WrongDomain { chain_source, domain: domain.clone(), names });
     }
     let time = |at: ASN1Time| Time(u64::try_from(at.timestamp()).unwrap_or(0) * 1_000);
     let (not_before, not_after) = (time(parsed[own].validity().not_before), time(parsed[own].validity().not_after));
@@ -51,23 +68,19 @@ pub(crate) fn check(domain: &Domain, chain: &str, key: &Secret, sources: [&str; 
 }
 
 /// A new P-256 key as PEM.
-pub(crate) fn new_key() -> Result<Secret, String> {
-    Ok(Secret::new(generate_key().map_err(failed)?.serialize_pem()))
+pub(crate) fn new_key() -> Result<Secret, X509Error> {
+    Ok(Secret::new(generate_key()?.serialize_pem()))
 }
 
 /// A certificate signing request as DER.
-pub(crate) fn request(domain: &Domain, key: &Secret) -> Result<Vec<u8>, String> {
-    let mut params = CertificateParams::new([domain.to_string()]).map_err(failed)?;
+pub(crate) fn request(domain: &Domain, key: &Secret) -> Result<Vec<u8>, X509Error> {
+    let mut params = CertificateParams::new([domain.to_string()])?;
     params.distinguished_name = DistinguishedName::new();
-    Ok(params.serialize_request(&key_pair(key)?).map_err(failed)?.der().to_vec())
+    Ok(params.serialize_request(&key_pair(key)?)?.der().to_vec())
 }
 
-pub(super) fn key_pair(key: &Secret) -> Result<KeyPair, String> {
-    KeyPair::from_pem(key.expose()).map_err(failed)
-}
-
-pub(super) fn failed(error: rcgen::Error) -> String {
-    format!("cannot make a key or certificate: {error}")
+pub(super) fn key_pair(key: &Secret) -> Result<KeyPair, X509Error> {
+    Ok(KeyPair::from_pem(key.expose())?)
 }
 
 /// Source: RFC 7468, section 2.

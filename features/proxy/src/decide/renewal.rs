@@ -5,6 +5,7 @@ use regrow_control::features::route;
 use regrow_model::proxy::{Certificate, CertificateFailure, IssuedCertificate, Issuer, PendingOrder};
 use regrow_model::spec::Proxy;
 use regrow_model::{Digest, Domain, Key, Time, View};
+use std::fmt::Display;
 use std::time::Duration;
 
 const HOUR: Duration = Duration::from_secs(3_600);
@@ -66,9 +67,10 @@ pub(crate) enum Failure {
     NoAccount(String),
 }
 
-impl From<String> for Failure {
-    fn from(reason: String) -> Failure {
-        Failure::NotReady(reason)
+impl Failure {
+    /// The failure for a cause on our side. The certificate's record stores the text.
+    pub(crate) fn not_ready(cause: impl Display) -> Failure {
+        Failure::NotReady(cause.to_string())
     }
 }
 

@@ -1,7 +1,8 @@
 //! Runs the command of `proxy.floating`: it attaches the address that this node holds, and detaches the others.
 
-use crate::client::command::UserCommand;
+use crate::client::command::{CommandError, UserCommand};
 use regrow_agent::{Agent, Ticker};
+use regrow_api::AgentError;
 use regrow_control::features::pool::{self, Request};
 use regrow_control::reconcile::Command;
 use regrow_model::pool::{Claim, ClaimPhase};
@@ -36,6 +37,16 @@ enum State {
     Unknown,
 }
 
+/// Why the addresses are not as wanted, or are not recorded so.
+#[derive(Debug, thiserror::Error)]
+enum FloatingError {
+    #[error("the command of `proxy.floating` failed for {address}: {error}")]
+    Command { address: IpAddr, error: CommandError },
+    /// The store did not take the result of a command.
+    #[error(transparent)]
+    Store(#[from] AgentError),
+}
+
 pub(crate) async fn run(agent: Agent, mut ticker: Ticker) {
     // After a start nothing is known, so each address gets one command.
     let mut states = BTreeMap::new();
@@ -65,7 +76,7 @@ impl Wanted {
 }
 
 /// One address that fails holds up no other.
-async fn converge(agent: &Agent, wanted: &Wanted, states: &mut BTreeMap<IpAddr, State>) -> Result<(), String> {
+async fn converge(agent: &Agent, wanted: &Wanted, states: &mut BTreeMap<IpAddr, State>) -> Result<(), FloatingError> {
     let addresses: BTreeSet<IpAddr> = wanted.addresses.iter().chain(states.keys()).copied().collect();
     let mut failure = None;
     for address in addresses {
@@ -79,14 +90,14 @@ async fn converge(agent: &Agent, wanted: &Wanted, states: &mut BTreeMap<IpAddr, 
         if states.get(&address) != Some(&target) {
             result = run_command(agent, wanted, address, target).await;
         }
-        match &result {
+        let problem = result.as_ref().err().map(ToString::to_string);
+        match result {
             Ok(()) => _ = states.insert(address, target),
-            Err(why) => {
+            Err(error) => {
                 states.insert(address, State::Unknown);
-                failure = Some(format!("the command of `proxy.floating` failed for {address}: {why}"));
+                failure = Some(FloatingError::Command { address, error });
             }
         }
-        let problem = result.err();
         let is_recorded = |claim: &Claim| match &problem {
             Some(_) => claim.problem.is_some(),
             None => claim.phase == ClaimPhase::Held,
@@ -94,13 +105,13 @@ async fn converge(agent: &Agent, wanted: &Wanted, states: &mut BTreeMap<IpAddr, 
         if claim.is_some_and(|claim| !is_recorded(claim)) {
             let request = Request::Attached { address, holder: agent.node.clone(), problem };
             let command = Command::Pool(wanted.settings.pool.clone(), Box::new(request));
-            agent.ask(command).await.map_err(|error| error.to_string())?;
+            agent.ask(command).await?;
         }
     }
     failure.map_or(Ok(()), Err)
 }
 
-async fn run_command(agent: &Agent, wanted: &Wanted, address: IpAddr, target: State) -> Result<(), String> {
+async fn run_command(agent: &Agent, wanted: &Wanted, address: IpAddr, target: State) -> Result<(), CommandError> {
     let verb = match target {
         State::Attached(_) => "attach",
         State::Detached | State::Unknown => "detach",

@@ -1,7 +1,7 @@
 //! The TXT record that proves the ownership of a domain. Source: RFC 8555, section 8.4.
 
-use crate::client::command::UserCommand;
-use crate::client::dns_provider::Zone;
+use crate::client::command::{CommandError, UserCommand};
+use crate::client::dns_provider::{ProviderError, Zone};
 use regrow_model::Domain;
 use std::time::Duration;
 
@@ -18,22 +18,33 @@ pub(crate) enum RecordWriter<'a> {
     Provider(Box<Zone>),
 }
 
+/// Why the TXT record was not added or removed. The change may still have had its effect.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum RecordError {
+    #[error("the command of `proxy.acme.dns` failed: {0}")]
+    Command(CommandError),
+    #[error("cannot add {name} to DNS: {error}")]
+    Add { name: String, error: ProviderError },
+    #[error(transparent)]
+    Remove(ProviderError),
+}
+
 impl DnsChallenge<'_> {
-    pub(super) async fn present(&self, domain: &Domain, value: &str) -> Result<(), String> {
+    pub(super) async fn present(&self, domain: &Domain, value: &str) -> Result<(), RecordError> {
         let name = record_name(domain);
         match &self.writer {
             RecordWriter::Command(command) => run(command, "present", &name, value).await,
             RecordWriter::Provider(zone) => {
-                zone.add_text(&name, value).await.map_err(|error| format!("cannot add {name} to DNS: {error}"))
+                zone.add_text(&name, value).await.map_err(|error| RecordError::Add { name, error })
             }
         }
     }
 
-    pub(super) async fn clean_up(&self, domain: &Domain, value: &str) -> Result<(), String> {
+    pub(super) async fn clean_up(&self, domain: &Domain, value: &str) -> Result<(), RecordError> {
         let name = record_name(domain);
         match &self.writer {
             RecordWriter::Command(command) => run(command, "cleanup", &name, value).await,
-            RecordWriter::Provider(zone) => zone.remove_text(&name, value).await.map_err(|error| error.to_string()),
+            RecordWriter::Provider(zone) => zone.remove_text(&name, value).await.map_err(RecordError::Remove),
         }
     }
 }
@@ -42,7 +53,6 @@ fn record_name(domain: &Domain) -> String {
     format!("_acme-challenge.{}", domain.without_wildcard())
 }
 
-async fn run(command: &UserCommand<'_>, verb: &str, name: &str, value: &str) -> Result<(), String> {
-    let result = command.run(&[verb, &format!("{name}."), value]).await;
-    result.map_err(|why| format!("the command of `proxy.acme.dns` failed: {why}"))
+async fn run(command: &UserCommand<'_>, verb: &str, name: &str, value: &str) -> Result<(), RecordError> {
+    command.run(&[verb, &format!("{name}."), value]).await.map_err(RecordError::Command)
 }

@@ -71,11 +71,11 @@ pub(crate) async fn register(
     Ok((account, Secret::new(serde_json::to_string(&credentials).expect("credentials always serialise"))))
 }
 
-/// Takes both alphabets of base64, with or without padding.
-pub(crate) fn external_key(id: &str, hmac: &Secret) -> Result<ExternalAccountKey, String> {
+/// Takes both alphabets of base64, with or without padding. `None`: `hmac` is not base64.
+pub(crate) fn external_key(id: &str, hmac: &Secret) -> Option<ExternalAccountKey> {
     let encoded = hmac.expose().trim().trim_end_matches('=').replace('+', "-").replace('/', "_");
-    let key = BASE64_URL_SAFE_NO_PAD.decode(encoded).map_err(|_| "`proxy.acme.external_account.hmac` is not base64")?;
-    Ok(ExternalAccountKey::new(id.to_owned(), &key))
+    let key = BASE64_URL_SAFE_NO_PAD.decode(encoded).ok()?;
+    Some(ExternalAccountKey::new(id.to_owned(), &key))
 }
 
 pub(crate) async fn log_in(acme: &Acme, root: &str, credentials: &Secret) -> Result<Account, Failure> {
@@ -120,7 +120,10 @@ pub(crate) async fn complete(
     }
     validated?;
     match order.state().status {
-        OrderStatus::Ready => order.finalize_csr(&super::x509::request(domain, key)?).await?,
+        OrderStatus::Ready => {
+            let request = super::x509::request(domain, key).map_err(Failure::not_ready)?;
+            order.finalize_csr(&request).await?;
+        }
         OrderStatus::Invalid => return Err(rejection(&mut order).await),
         OrderStatus::Pending | OrderStatus::Processing | OrderStatus::Valid => {}
     }
@@ -152,7 +155,7 @@ async fn validate(order: &mut Order, domain: &Domain, dns: Option<&DnsChallenge<
         if challenge.status == ChallengeStatus::Pending {
             if let Some(dns) = dns {
                 let value = challenge.key_authorization().dns_value();
-                dns.present(domain, &value).await.map_err(Failure::Unavailable)?;
+                dns.present(domain, &value).await.map_err(|error| Failure::Unavailable(error.to_string()))?;
                 tokio::time::sleep(dns.wait).await;
             }
             challenge.set_ready().await?;
@@ -166,7 +169,8 @@ async fn remove_record(order: &mut Order, domain: &Domain, dns: &DnsChallenge<'_
     if let Some(mut authorization) = order.authorizations().next().await.transpose()?
         && let Some(challenge) = authorization.challenge(ChallengeType::Dns01)
     {
-        dns.clean_up(domain, &challenge.key_authorization().dns_value()).await?;
+        let value = challenge.key_authorization().dns_value();
+        dns.clean_up(domain, &value).await.map_err(Failure::not_ready)?;
     }
     Ok(())
 }

@@ -1,22 +1,23 @@
 //! One step for the certificate of one domain.
 
-use super::keys::Keys;
+use super::keys::{Keys, KeysError};
 use crate::client::acme::{self, DnsChallenge, RecordWriter};
-use crate::client::command::UserCommand;
-use crate::client::dns_provider::Zone;
+use crate::client::command::{CommandError, UserCommand};
+use crate::client::dns_provider::{ProviderError, Zone};
 use crate::client::local_authority;
 use crate::client::reachability::DomainCheck;
-use crate::client::x509::{self, Checked};
+use crate::client::x509::{self, Checked, X509Error};
 use crate::decide::renewal::{self, Advice, Failure, Step};
 use crate::state::submit;
 use instant_acme::Account;
 use regrow_agent::Agent;
+use regrow_api::AgentError;
 use regrow_control::features::route::{self, Request};
 use regrow_model::desired::Cluster;
 use regrow_model::proxy::key_label;
 use regrow_model::proxy::{Certificate, IssuedCertificate, Issuer, PendingOrder};
 use regrow_model::secret::SealedValue;
-use regrow_model::{Domain, Name};
+use regrow_model::{Domain, Name, Time};
 use regrow_node::clock::now;
 use std::time::Duration;
 
@@ -33,9 +34,40 @@ pub(super) struct Attempt<'a> {
     pub(super) record: Certificate,
 }
 
+/// Why a user's own certificate cannot be used, or must be replaced. `secret`: the one with the chain.
+#[derive(Debug, thiserror::Error)]
+enum OwnCertificateError {
+    /// The secret with the chain or with the key cannot be read.
+    #[error("{0}")]
+    Unreadable(String),
+    #[error(transparent)]
+    Invalid(#[from] X509Error),
+    #[error("the certificate in secret/{secret} ended {}", not_after.utc())]
+    Expired { secret: Name, not_after: Time },
+    #[error("the certificate in secret/{secret} is not valid before {}", not_before.utc())]
+    NotYetValid { secret: Name, not_before: Time },
+    /// It is in use already, and is due for renewal.
+    #[error("the certificate in secret/{secret} ends soon")]
+    ExpiresSoon { secret: Name },
+}
+
+/// Why nothing can write the TXT record of a challenge by DNS.
+#[derive(Debug, thiserror::Error)]
+enum RecordWriterError {
+    #[error(
+        "a wildcard needs its zone in `proxy.dns`, a command that sets DNS records in `proxy.acme.dns`, or a \
+         `certificate` of your own"
+    )]
+    NotConfigured,
+    #[error(transparent)]
+    Command(#[from] CommandError),
+    #[error(transparent)]
+    Provider(#[from] ProviderError),
+}
+
 impl<'a> Attempt<'a> {
     /// Errors: the store did not take the result.
-    pub(super) async fn run(mut self, step: Step) -> Result<(), String> {
+    pub(super) async fn run(mut self, step: Step) -> Result<(), AgentError> {
         if step.needs_authority() {
             // An order that cannot be saved would be placed again and again.
             self.save(self.record.clone()).await?;
@@ -52,13 +84,13 @@ impl<'a> Attempt<'a> {
         self.save(new).await
     }
 
-    async fn save(&mut self, new: Certificate) -> Result<(), String> {
+    async fn save(&mut self, new: Certificate) -> Result<(), AgentError> {
         let request = Request::Certificate {
             domain: self.domain.clone(),
             old: self.record.clone().into(),
             new: new.clone().into(),
         };
-        submit(self.agent, request).await.map_err(|error| error.to_string())?;
+        submit(self.agent, request).await?;
         self.record = new;
         Ok(())
     }
@@ -77,51 +109,59 @@ impl<'a> Attempt<'a> {
             Issuer::Acme(_) => self.by_acme(issuer).await?,
             Issuer::Cluster => self.by_local_authority().await?,
             Issuer::Secrets([(chain, _), (key, _)]) => {
-                let hint = |why| format!("{why}; replace it with `regrow secret set {chain}`");
+                let hint = |error| Failure::NotReady(format!("{error}; replace it with `regrow secret set {chain}`"));
                 self.by_secrets(issuer, chain, key).await.map_err(hint)?
             }
         };
-        let (key, at) = (self.agent.seal(&key_label(self.domain), key).await?, now());
+        let key = self.agent.seal(&key_label(self.domain), key).await.map_err(Failure::NotReady)?;
+        let at = now();
         let (renew_at, ask_at) =
             (renewal::renew_at(issuer, not_before, not_after, at), matches!(issuer, Issuer::Acme(_)).then_some(at));
         Ok(IssuedCertificate { issuer: issuer.clone(), chain, key, at, not_after, renew_at, ask_at })
     }
 
-    async fn by_secrets(&self, issuer: &Issuer, chain: &Name, key: &Name) -> Result<Checked, String> {
+    async fn by_secrets(&self, issuer: &Issuer, chain: &Name, key: &Name) -> Result<Checked, OwnCertificateError> {
         let [source, key_source] = [chain, key].map(|name| format!("secret/{name}"));
-        let (chain, key) = (self.agent.secret(chain).await?, self.agent.secret(key).await?);
-        let checked = x509::check(self.domain, chain.expose(), &key, [&source, &key_source])?;
-        let problem = match now() {
-            now if now > checked.not_after => format!("ended {}", checked.not_after.utc()),
-            now if now < checked.not_before => format!("is not valid before {}", checked.not_before.utc()),
-            _ if self.record.issued.as_ref().is_some_and(|it| it.issuer == *issuer) => "ends soon".to_owned(),
-            _ => return Ok(checked),
-        };
-        Err(format!("the certificate in {source} {problem}"))
+        let chain_pem = self.agent.secret(chain).await.map_err(OwnCertificateError::Unreadable)?;
+        let key_pem = self.agent.secret(key).await.map_err(OwnCertificateError::Unreadable)?;
+        let checked = x509::check(self.domain, chain_pem.expose(), &key_pem, [&source, &key_source])?;
+        let Checked { not_before, not_after, .. } = checked;
+        let is_in_use = self.record.issued.as_ref().is_some_and(|issued| issued.issuer == *issuer);
+        let secret = chain.clone();
+        match now() {
+            now if now > not_after => Err(OwnCertificateError::Expired { secret, not_after }),
+            now if now < not_before => Err(OwnCertificateError::NotYetValid { secret, not_before }),
+            _ if is_in_use => Err(OwnCertificateError::ExpiresSoon { secret }),
+            _ => Ok(checked),
+        }
     }
 
-    async fn by_local_authority(&self) -> Result<Checked, String> {
-        let ((authority, authority_key), key) = (self.keys.authority(self.cluster).await?, x509::new_key()?);
+    async fn by_local_authority(&self) -> Result<Checked, KeysError> {
+        let (authority, authority_key) = self.keys.authority(self.cluster).await?;
+        let key = x509::new_key()?;
         let chain = local_authority::issue(&authority, &authority_key, self.domain, &key, now())?;
-        x509::check(self.domain, &chain, &key, ["the cluster's authority"; 2])
+        Ok(x509::check(self.domain, &chain, &key, ["the cluster's authority"; 2])?)
     }
 
     /// All that can fail here comes before the first request to the authority.
     async fn by_acme(&mut self, issuer: &Issuer) -> Result<Checked, Failure> {
-        let dns = self.dns_challenge().await?;
-        let domain_check =
-            self.agent.inspect(|it| DomainCheck::of(it.view())).await.map_err(|error| error.to_string())?;
+        let dns = self.dns_challenge().await.map_err(Failure::not_ready)?;
+        let domain_check = self.agent.inspect(|it| DomainCheck::of(it.view())).await.map_err(Failure::not_ready)?;
         let is_checked = dns.is_none() && self.cluster.proxy.acme.check;
         if is_checked {
-            domain_check.resolve(self.domain).await?;
+            domain_check.resolve(self.domain).await.map_err(Failure::not_ready)?;
         }
-        let new_key = self.agent.seal(&key_label(self.domain), x509::new_key()?).await?;
+        let new_key = x509::new_key().map_err(Failure::not_ready)?;
+        let new_key = self.agent.seal(&key_label(self.domain), new_key).await.map_err(Failure::NotReady)?;
         let account = self.keys.account(self.cluster).await?;
         if dns.is_none() {
             self.wait_for_proxies().await;
         }
-        let silent =
-            if is_checked { domain_check.check(self.domain, account.key_thumbprint()).await? } else { Vec::new() };
+        let silent = if is_checked {
+            domain_check.check(self.domain, account.key_thumbprint()).await.map_err(Failure::not_ready)?
+        } else {
+            Vec::new()
+        };
         let mut result = self.order(&account, issuer, new_key, dns.as_ref()).await;
         if let Err(Failure::NoAccount(_)) = result {
             self.keys.forget(&account).await?;
@@ -150,17 +190,18 @@ impl<'a> Attempt<'a> {
                     url: order.url().to_owned(),
                     key: new_key.clone(),
                 };
-                self.save(renewal::ordered(&self.record, pending, now())).await?;
+                self.save(renewal::ordered(&self.record, pending, now())).await.map_err(Failure::not_ready)?;
                 (order, new_key)
             }
         };
-        let key = self.agent.unseal(&key_label(self.domain), &key).await?;
+        let key = self.agent.unseal(&key_label(self.domain), &key).await.map_err(Failure::NotReady)?;
         let chain = acme::complete(order, self.domain, &key, dns).await?;
-        x509::check(self.domain, &chain, &key, ["the authority's answer", "the order"]).map_err(Failure::Rejected)
+        let checked = x509::check(self.domain, &chain, &key, ["the authority's answer", "the order"]);
+        checked.map_err(|error| Failure::Rejected(error.to_string()))
     }
 
     /// `None`: the proxies answer a challenge by HTTP.
-    async fn dns_challenge(&self) -> Result<Option<DnsChallenge<'a>>, String> {
+    async fn dns_challenge(&self) -> Result<Option<DnsChallenge<'a>>, RecordWriterError> {
         let Cluster { proxy, root, .. } = self.cluster;
         if let Some(hook) = proxy.acme.dns.as_ref().filter(|hook| hook.all || self.domain.is_wildcard()) {
             let command = UserCommand::new(self.agent, &hook.command, &hook.secrets, root).await?;
@@ -170,13 +211,9 @@ impl<'a> Attempt<'a> {
             return Ok(None);
         }
         let Some(settings) = proxy.dns.as_ref().filter(|dns| dns.manages(self.domain)) else {
-            return Err(
-                "a wildcard needs its zone in `proxy.dns`, a command that sets DNS records in `proxy.acme.dns`, or a \
-                        `certificate` of your own"
-                    .to_owned(),
-            );
+            return Err(RecordWriterError::NotConfigured);
         };
-        let zone = Zone::of(self.agent, settings, root, self.domain).await.map_err(|error| error.to_string())?;
+        let zone = Zone::of(self.agent, settings, root, self.domain).await?;
         Ok(Some(DnsChallenge { writer: RecordWriter::Provider(Box::new(zone)), wait: settings.wait.0 }))
     }
 

@@ -9,6 +9,7 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use keys::Keys;
 use regrow_agent::{Agent, Ticker};
+use regrow_api::AgentError;
 use regrow_control::features::route;
 use regrow_model::desired::Cluster;
 use regrow_model::spec::Spec;
@@ -23,6 +24,15 @@ const RUNNING_MAX: usize = 8;
 /// The pause of a job whose result the store did not take.
 const UNSAVED_PAUSE: Duration = Duration::from_secs(5);
 const WAIT_MAX: Duration = Duration::from_secs(10);
+
+/// Why a job has left no result in the store. It is tried again.
+#[derive(Debug, thiserror::Error)]
+enum JobError {
+    #[error("the cluster's settings cannot be read")]
+    NoSettings,
+    #[error(transparent)]
+    Store(AgentError),
+}
 
 pub(crate) async fn run(agent: Agent, mut ticker: Ticker) {
     let (keys, reporter) = (Keys::new(agent.clone()), ticker.clone());
@@ -60,8 +70,11 @@ pub(crate) async fn run(agent: Agent, mut ticker: Ticker) {
 
 async fn work(agent: &Agent, keys: &Keys, Job { domain, record, step }: Job, ticker: &Ticker) -> Domain {
     let result = match agent.inspect(|it| settings(it.view())).await.ok().flatten() {
-        Some(cluster) => Attempt { agent, keys, cluster: &cluster, domain: &domain, record }.run(step).await,
-        None => Err("the cluster's settings cannot be read".to_owned()),
+        Some(cluster) => {
+            let attempt = Attempt { agent, keys, cluster: &cluster, domain: &domain, record };
+            attempt.run(step).await.map_err(JobError::Store)
+        }
+        None => Err(JobError::NoSettings),
     };
     if let Some(why) = ticker.report(&result) {
         tracing::warn!("cannot save the certificate of {domain}: {why}");
