@@ -28,7 +28,7 @@ const EXPULSION_MAX: Duration = Duration::from_secs(90);
 
 pub(super) async fn join(State(api): Shared, Query(hop): Query<Hop>, body: Bytes) -> Answered<Admission> {
     let request: JoinRequest = read(body)?;
-    let token = Token::parse(&request.token).map_err(|why| usage(why.to_owned()))?;
+    let token = Token::parse(&request.token).map_err(|error| usage(error.to_string()))?;
     // Before anything that costs, or that makes others wait.
     api.record_of(&token).await?;
     Ok(Json(match api.folder.path(CA_KEY).exists() {
@@ -68,7 +68,7 @@ impl ClusterApi {
         let (earlier, name) = (Vec::from_iter(earlier), node.clone());
         let is_running = agent.inspect(move |it| it.view().nodes.contains_key(&name)).await?;
         let record = admit(record, (node, Digest::of([&*public_key])), &earlier, is_running, now())
-            .map_err(AgentError::Refused)?;
+            .map_err(|error| AgentError::Refused(error.to_string()))?;
         if let Some((_, last)) = issued.last().filter(|(_, last)| is_revoked(last) && !last.is_of_worker()) {
             self.check_expelled(last).await?;
         }

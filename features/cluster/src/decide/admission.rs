@@ -9,6 +9,23 @@ pub(crate) struct Earlier {
     pub(crate) is_revoked: bool,
 }
 
+/// Why a join token does not admit a machine. The token's record is unchanged.
+#[derive(Debug, PartialEq, thiserror::Error)]
+pub(crate) enum AdmissionError {
+    #[error("the join token has expired: `regrow node token` creates another")]
+    Expired,
+    #[error("the join token is for the node {only_for}, not for {node}")]
+    OtherNode { only_for: Name, node: Name },
+    #[error("the join token was used already: `regrow node token` creates another")]
+    UsedUp,
+    #[error("this machine's key is revoked: remove the folder `joining` in its data folder")]
+    KeyRevoked,
+    #[error(
+        "another machine has the name {node}: choose another name, or run `regrow node remove {node}` if that machine is gone"
+    )]
+    NameTaken { node: Name },
+}
+
 /// The token's record after the admission. A machine that asks again with the same key does not use the token twice.
 ///
 /// `is_running`: a node of this name is in the cluster.
@@ -18,27 +35,24 @@ pub(crate) fn admit(
     earlier: &[Earlier],
     is_running: bool,
     now: Time,
-) -> Result<JoinToken, String> {
-    const NEW: &str = "`regrow node token` creates another";
+) -> Result<JoinToken, AdmissionError> {
     if now >= token.expires {
-        return Err(format!("the join token has expired: {NEW}"));
+        return Err(AdmissionError::Expired);
     }
     if let Some(only) = token.only_for.as_ref().filter(|only| *only != node) {
-        return Err(format!("the join token is for the node {only}, not for {node}"));
+        return Err(AdmissionError::OtherNode { only_for: only.clone(), node: node.clone() });
     }
     let before = token.admitted.insert(node.clone(), key);
     let is_reused = before.is_some_and(|before| before != key);
     if token.admitted.len() + usize::from(is_reused) > token.uses {
-        return Err(format!("the join token was used already: {NEW}"));
+        return Err(AdmissionError::UsedUp);
     }
     if earlier.iter().any(|it| it.key == key && it.is_revoked) {
-        return Err("this machine's key is revoked: remove the folder `joining` in its data folder".to_owned());
+        return Err(AdmissionError::KeyRevoked);
     }
     let is_own = earlier.iter().any(|it| it.key == key);
     if is_reused || is_running && !is_own || earlier.iter().any(|it| it.key != key && !it.is_revoked) {
-        return Err(format!(
-            "another machine has the name {node}: choose another name, or run `regrow node remove {node}` if that machine is gone"
-        ));
+        return Err(AdmissionError::NameTaken { node: node.clone() });
     }
     Ok(token)
 }
@@ -63,14 +77,14 @@ mod tests {
         }
     }
 
-    fn ask(token: &JoinToken, node: &str, key: u8, earlier: &[(u8, bool)]) -> Result<JoinToken, String> {
+    fn ask(token: &JoinToken, node: &str, key: u8, earlier: &[(u8, bool)]) -> Result<JoinToken, AdmissionError> {
         let digest = |key: u8| Digest::of([&[key][..]]);
         let earlier = Vec::from_iter(earlier.iter().map(|it| Earlier { key: digest(it.0), is_revoked: it.1 }));
         admit(token.clone(), (&node.parse().expect("a name"), digest(key)), &earlier, node == "running", Time(5))
     }
 
-    fn refuses(result: Result<JoinToken, String>, why: &str) -> bool {
-        result.is_err_and(|text| text.contains(why))
+    fn refuses(result: Result<JoinToken, AdmissionError>, why: &str) -> bool {
+        result.is_err_and(|error| error.to_string().contains(why))
     }
 
     #[test]

@@ -20,6 +20,17 @@ pub(crate) struct Token {
     pub(crate) agents: Vec<String>,
 }
 
+/// Why a text is no join token. No variant holds the text, which may be a secret.
+#[derive(Debug, PartialEq, thiserror::Error)]
+pub(crate) enum TokenError {
+    #[error("the join token is damaged or cut short: copy it again")]
+    Damaged,
+    #[error("this is a token for the API: `regrow node token` creates a join token")]
+    ForApi,
+    #[error("this is no join token: `regrow node token` creates one")]
+    Unrecognised,
+}
+
 impl Token {
     pub(crate) fn to_text(&self) -> Secret {
         let words = format!("{} {}", self.id, self.agents.join(" "));
@@ -29,14 +40,12 @@ impl Token {
     }
 
     /// Line breaks and quotes, as copying adds them, are ignored. The error never quotes the text.
-    pub(crate) fn parse(text: &str) -> Result<Token, &'static str> {
+    pub(crate) fn parse(text: &str) -> Result<Token, TokenError> {
         let text: String = text.chars().filter(|c| !c.is_whitespace() && !"\"'".contains(*c)).collect();
         match text.strip_prefix(MARK) {
-            Some(rest) => Token::decode(rest).ok_or("the join token is damaged or cut short: copy it again"),
-            None if text.starts_with(TOKEN_MARK) => {
-                Err("this is a token for the API: `regrow node token` creates a join token")
-            }
-            None => Err("this is no join token: `regrow node token` creates one"),
+            Some(rest) => Token::decode(rest).ok_or(TokenError::Damaged),
+            None if text.starts_with(TOKEN_MARK) => Err(TokenError::ForApi),
+            None => Err(TokenError::Unrecognised),
         }
     }
 
@@ -72,7 +81,7 @@ mod tests {
         let text = token.to_text().expose().to_owned();
         assert!(Token::parse(&format!(" \"{}\r\n {}\"\n", &text[..80], &text[80..])) == Ok(token));
         assert!((0..text.len()).all(|end| Token::parse(&text[..end]).is_err()));
-        assert!(Token::parse(&text.replacen("AQEB", "AQEC", 1)).is_err_and(|why| why.contains("damaged")));
-        assert!(Token::parse("rgw_abc").is_err_and(|why| why.contains("for the API")));
+        assert!(Token::parse(&text.replacen("AQEB", "AQEC", 1)) == Err(TokenError::Damaged));
+        assert!(Token::parse("rgw_abc") == Err(TokenError::ForApi));
     }
 }
