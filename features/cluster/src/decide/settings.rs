@@ -2,6 +2,7 @@
 
 use regrow_model::Name;
 use serde_json::{Map, Value, json};
+use serde_saphyr::Error as YamlError;
 use std::net::IpAddr;
 
 /// The settings that depend on the node and its cluster.
@@ -29,7 +30,7 @@ const OF_ROLE: [&str; 4] = ["etcd", "gossip", "share-keys", "jobs"];
 
 impl NodeSettings {
     /// The file's new text. Its other settings stay, also listeners that it names, and its comments if it has a key on each line.
-    pub(crate) fn merged_into(&self, old: &str) -> Result<String, String> {
+    pub(crate) fn merged_into(&self, old: &str) -> Result<String, Box<YamlError>> {
         let before = parse(old)?;
         let mut wanted = before.clone();
         let is_worker = matches!(self.upstream, Upstream::Control(_));
@@ -67,7 +68,8 @@ impl NodeSettings {
         let kept = old.lines().filter(|line| !line.split_once(':').is_some_and(|(key, _)| is_changed(key)));
         let added = wanted.iter().filter(|(key, _)| is_changed(key)).map(line);
         let edited: String = kept.map(|line| format!("{line}\n")).chain(added).collect();
-        Ok(if parse(&edited).as_ref() == Ok(&wanted) { edited } else { wanted.iter().map(line).collect() })
+        let is_faithful = parse(&edited).is_ok_and(|settings| settings == wanted);
+        Ok(if is_faithful { edited } else { wanted.iter().map(line).collect() })
     }
 
     /// The file's tags, one or a list, and this node's in place of those with the same names.
@@ -79,9 +81,17 @@ impl NodeSettings {
 }
 
 /// `off` is the value of a listener, and no boolean.
-fn parse(text: &str) -> Result<Map<String, Value>, String> {
+fn parse(text: &str) -> Result<Map<String, Value>, Box<YamlError>> {
     let parsed = serde_saphyr::from_str_with_options(text, serde_saphyr::options! { strict_booleans: true });
-    parsed.map(Option::unwrap_or_default).map_err(|error| error.without_snippet().to_string())
+    parsed.map(Option::unwrap_or_default).map_err(without_snippet)
+}
+
+/// The snippet quotes lines of the file, which may have credentials.
+fn without_snippet(error: YamlError) -> Box<YamlError> {
+    match error {
+        YamlError::WithSnippet { error, .. } => error,
+        other => Box::new(other),
+    }
 }
 
 #[cfg(test)]
@@ -99,7 +109,7 @@ mod tests {
             tags: vec!["a=b".to_owned()],
         };
         let new = settings.merged_into(old).expect(old);
-        assert_eq!(settings.merged_into(&new).as_ref(), Ok(&new), "a second time changes nothing");
+        assert_eq!(settings.merged_into(&new).expect(&new), new, "a second time changes nothing");
         assert_eq!(parse(&new).expect("YAML")["node"], "n2");
         new
     }
