@@ -44,6 +44,11 @@ pub(super) struct MachineFlags {
     option: Vec<String>,
 }
 
+/// A tag lacks its name or its `=`.
+#[derive(Debug, thiserror::Error)]
+#[error("write it as NAME=VALUE")]
+pub(super) struct TagError;
+
 impl MachineFlags {
     pub(super) fn packages(&self) -> Result<Packages, Failure> {
         Packages::open(self.package.as_deref(), self.release.as_deref())
@@ -123,8 +128,11 @@ pub(super) fn combined(summary: &str, failures: &[Failure]) -> Result<(), Failur
     Err(Failure::new(first.code, format!("{summary}{lines}")))
 }
 
-pub(super) fn parse_tag(text: &str) -> Result<String, &'static str> {
-    text.split_once('=').filter(|(name, _)| !name.is_empty()).map(|_| text.to_owned()).ok_or("write it as NAME=VALUE")
+pub(super) fn parse_tag(text: &str) -> Result<String, TagError> {
+    match text.split_once('=') {
+        Some((name, _)) if !name.is_empty() => Ok(text.to_owned()),
+        Some(_) | None => Err(TagError),
+    }
 }
 
 /// Refuses a status that may lack nodes.

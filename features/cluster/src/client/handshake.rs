@@ -13,10 +13,25 @@ const ANSWER_MAX: Duration = Duration::from_secs(5);
 /// The revocation list can have 1 MiB.
 const ANSWER_BYTES_MAX: usize = 2 << 20;
 
+/// Why an agent has not sent its CA certificates. The token was not sent.
+#[derive(Debug, thiserror::Error)]
+enum FetchError {
+    /// The token's address does not make a URL.
+    #[error("{0}")]
+    Url(String),
+    /// There is no connection, or the response is not HTTP.
+    #[error("{0}")]
+    Exchange(String),
+    #[error("no answer; is a firewall in the way?")]
+    Timeout,
+    #[error("it answers {code}; is it an earlier release?")]
+    Unexpected { code: u16 },
+}
+
 /// Saves the public files of the token's authority in `folder`, and returns a client that trusts only this authority.
 pub(crate) async fn connect(token: &Token, address: &str, folder: &Folder) -> Result<Client, Failure> {
     let offered = tokio::time::timeout(ANSWER_MAX, unverified(address)).await;
-    let offered = offered.unwrap_or_else(|_| Err("no answer; is a firewall in the way?".to_owned()));
+    let offered = offered.unwrap_or(Err(FetchError::Timeout));
     let offered = offered.map_err(|why| Failure::new(Code::Unreachable, format!("cannot reach {address}: {why}")))?;
     let authorities = parse_certificates(&offered.certificates);
     if fingerprint(&authorities) != token.authority {
@@ -31,8 +46,8 @@ pub(crate) async fn connect(token: &Token, address: &str, folder: &Folder) -> Re
     Ok(client)
 }
 
-async fn unverified(address: &str) -> Result<PublicAuthority, String> {
-    let target = &regrow_http::Target::url(&format!("https://{address}{AUTHORITY}"))?;
+async fn unverified(address: &str) -> Result<PublicAuthority, FetchError> {
+    let target = &regrow_http::Target::url(&format!("https://{address}{AUTHORITY}")).map_err(FetchError::Url)?;
     let request = Request {
         target,
         method: "GET",
@@ -41,7 +56,6 @@ async fn unverified(address: &str) -> Result<PublicAuthority, String> {
         tls: Tls::new(Trust::Any),
         mode: ReadMode::Whole,
     };
-    let response = send(request, ANSWER_BYTES_MAX).await?;
-    serde_json::from_slice(&response.body)
-        .map_err(|_| format!("it answers {}; is it an earlier release?", response.code))
+    let response = send(request, ANSWER_BYTES_MAX).await.map_err(FetchError::Exchange)?;
+    serde_json::from_slice(&response.body).map_err(|_| FetchError::Unexpected { code: response.code })
 }

@@ -39,6 +39,18 @@ pub(super) struct Destination {
     pub(super) network: ClusterNetwork,
 }
 
+/// Why a machine that has keys cannot be added to this cluster. The text follows the machine's name.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum MembershipError {
+    #[error("its certificate /var/lib/regrow/keys/node.pem is missing or damaged")]
+    NoCertificate,
+    #[error(
+        "it is a node of another cluster\n  to work with that one, add --cluster NAME; to move the machine, remove it \
+         there, and move its /var/lib/regrow away"
+    )]
+    OtherCluster,
+}
+
 impl Destination {
     /// The cluster that other commands would use; else that of the first machine with keys; else a new one.
     pub(super) async fn find(
@@ -158,17 +170,11 @@ impl Destination {
         self.authority.is_none()
     }
 
-    pub(super) fn accepts(&self, machine: &Machine) -> Result<(), String> {
+    pub(super) fn accepts(&self, machine: &Machine) -> Result<(), MembershipError> {
         match (machine.authority.is_empty(), self.is_cluster_of(machine), &machine.node) {
             (true, ..) | (false, true, Some(_)) => Ok(()),
-            (false, true, None) => {
-                Err("its certificate /var/lib/regrow/keys/node.pem is missing or damaged".to_owned())
-            }
-            (false, false, _) => {
-                Err("it is a node of another cluster\n  to work with that one, add --cluster NAME; to move the \
-                 machine, remove it there, and move its /var/lib/regrow away"
-                    .to_owned())
-            }
+            (false, true, None) => Err(MembershipError::NoCertificate),
+            (false, false, _) => Err(MembershipError::OtherCluster),
         }
     }
 

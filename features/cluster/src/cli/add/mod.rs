@@ -29,8 +29,8 @@ use redundancy::RedundancyReport;
 use regrow_client::exit::{Code, Failure, print, say};
 use regrow_client::ssh::{Ssh, SshHost};
 use regrow_client::target::Target;
-use regrow_model::Name;
 use regrow_model::spec::NodeNetwork;
+use regrow_model::{Name, NameError};
 use regrow_text::counted;
 use setup::FirstStore;
 use std::collections::BTreeMap;
@@ -110,6 +110,15 @@ struct Candidate {
     role: Role,
     tags: Vec<String>,
     needs_docker: bool,
+}
+
+/// Why an argument is not `[NAME=]HOST`.
+#[derive(Debug, thiserror::Error)]
+enum MachineArgumentError {
+    #[error(transparent)]
+    Name(#[from] NameError),
+    #[error("{0}")]
+    Host(String),
 }
 
 impl NodeRequest {
@@ -324,9 +333,11 @@ fn parse_machines(texts: &[String]) -> Result<Vec<NodeRequest>, Failure> {
     texts.iter().map(|text| parse_machine(text).map(request).map_err(Failure::usage)).collect()
 }
 
-fn parse_machine(text: &str) -> Result<(Option<Name>, SshHost), String> {
-    match text.split_once('=') {
-        Some((name, host)) => Ok((Some(Name::new(name).map_err(|error| error.to_string())?), host.parse()?)),
-        None => Ok((None, text.parse()?)),
-    }
+fn parse_machine(text: &str) -> Result<(Option<Name>, SshHost), MachineArgumentError> {
+    let (name, host) = match text.split_once('=') {
+        Some((name, host)) => (Some(Name::new(name)?), host),
+        None => (None, text),
+    };
+    let host = host.parse().map_err(MachineArgumentError::Host)?;
+    Ok((name, host))
 }
