@@ -15,7 +15,7 @@ help:
 	@echo "make install-test  installs the programs that the tests need, as make test-all does first"
 	@echo "make bench   measure against peers; the table goes to bench/RESULTS.md"
 	@echo "make lint    formatting, clippy, shellcheck, ruff, mypy, links of the docs, workflows, licences"
-	@echo "make docs    build the manual as a site with a search, in target/docs/site"
+	@echo "make docs    build the manual and the toolbox as a site with a search, in target/docs/site"
 	@echo "make soak    the heavy tests at full size, hours of them; ONLY='crash::' for some"
 	@echo "make sim     the simulator at length: SEEDS=100000 make sim"
 	@echo "make fuzz    up to ten minutes for each decoder and parser; fuzz/run.sh RUNS TARGET for some"

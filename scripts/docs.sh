@@ -1,6 +1,6 @@
 #!/bin/bash
-# Builds the manual as a site with a search, in target/docs/site. It fails for a broken link or anchor, and for a guide that docs/README.md
-# does not list. It needs no root: mdBook comes from conda-forge, into the folder of builds.
+# Builds the manual and the toolbox as two books with a search, in target/docs/site. It fails for a broken link or anchor, and for a page
+# that no index lists. It needs no root: mdBook comes from conda-forge, into the folder of builds.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -16,6 +16,8 @@ if [ "$(cat "$tools/wanted" 2>/dev/null)" != $wanted ]; then
 fi
 
 scripts/docs.py prepare "$folder"
-"$tools/bin/mdbook" build "$folder"
+# The manual comes first: mdBook empties its site, which contains the site of the toolbox.
+"$tools/bin/mdbook" build "$folder/manual"
+"$tools/bin/mdbook" build "$folder/toolbox"
 scripts/docs.py check "$folder"
-echo "The manual is in $folder/site/index.html"
+echo "The manual is in $folder/site/index.html, and the toolbox in $folder/site/toolbox/index.html"

@@ -1,4 +1,4 @@
-# Ansible from Slack. docs/guide/chat.md shows how to create the app; replace the ids with those of your workspace.
+# Ansible from Slack. docs/toolbox/chat.md shows how to create the app; replace the ids with those of your workspace.
 #
 #   @regrow codeupdate api dev
 #   @regrow adhoc prod web2.example shell df -h

@@ -1,4 +1,4 @@
-# From `git push` to a running version. The steps to try it are in docs/guide/pipeline.md.
+# From `git push` to a running version. The steps to try it are in README.md.
 cluster: shop
 
 jobs:

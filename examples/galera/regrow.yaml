@@ -1,4 +1,4 @@
-# MariaDB Galera on three nodes, and two Icinga masters that use it by its name. See docs/guide/databases.md.
+# MariaDB Galera on three nodes, and two Icinga masters that use it by its name. See README.md.
 app: icinga
 # Both servers use the accounts and the folders of their Debian packages.
 sandbox: false

@@ -1,4 +1,4 @@
-# Launches, lists and terminates machines on EC2, by the job server's API or from chat. See docs/guide/launch.md.
+# Launches, lists and terminates machines on EC2, by the job server's API or from chat. See README.md.
 # It needs a launch template ROLE-ENV for each role and environment. Replace the region, the subnet and the addresses.
 cluster: ops
 

@@ -1,4 +1,4 @@
-# MariaDB with encrypted tables. Their key is a secret, and is never on a disk in plain form. See docs/guide/secrets.md.
+# MariaDB with encrypted tables. Their key is a secret, and is never on a disk in plain form. See README.md.
 cluster: shop
 groups:
   db:

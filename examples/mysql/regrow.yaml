@@ -1,4 +1,4 @@
-# MySQL with encrypted tables, and a keyring that is sealed with a secret. See docs/guide/databases.md.
+# MySQL with encrypted tables, and a keyring that is sealed with a secret. See README.md.
 cluster: shop
 groups:
   db:
