@@ -504,7 +504,7 @@ fn gossip_keys_are_read_again() {
 #[test]
 fn the_guide_is_true() {
     let mut cluster = Cluster::empty();
-    guide::run("keys.md", |shell| {
+    guide::run("reference/keys.md", |shell| {
         shell.current_dir(cluster.folder.path()).env("REGROW_DATA", "data").env("NO_COLOR", "1");
     });
     // What it has made works.

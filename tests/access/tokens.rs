@@ -237,7 +237,7 @@ fn files(folder: &Path, all: &mut Vec<(String, Vec<u8>)>) {
 #[test]
 fn the_guide_is_true() {
     let agent = Keyed::start();
-    guide::run("access.md", |shell| {
+    guide::run("reference/access.md", |shell| {
         shell.current_dir(agent.cluster.folder.path()).env("REGROW_DATA", agent.cluster.path("data"));
         shell.env_remove("REGROW_AGENT").env("NO_COLOR", "1");
     });

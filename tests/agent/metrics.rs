@@ -91,7 +91,7 @@ struct Prometheus {
 
 impl Prometheus {
     fn start(pair: &mut Pair) -> Prometheus {
-        guide::run("monitoring.md", |shell| {
+        guide::run("guide/monitoring.md", |shell| {
             shell.current_dir(pair.store.folder.path()).env("REGROW_DATA", pair.store.path("data"));
         });
         let folder = pair.store.path("prometheus");
@@ -201,13 +201,13 @@ fn compare_names(pair: &Pair) {
             .collect()
     };
     let told: BTreeSet<String> = pages.iter().flat_map(metrics).collect();
-    // The tests of routes and of backups compare those guides with a node that has them.
-    let known = &told | &names(&(file("docs/guide/routes.md") + &file("docs/guide/backups.md")));
+    // The tests of routes and of backups compare those pages with a node that has them.
+    let known = &told | &names(&(file("docs/reference/routes.md") + &file("docs/reference/backups.md")));
     for page in ["packaging/monitoring/regrow.rules.yml", "packaging/monitoring/regrow-dashboard.json"] {
         let unknown: Vec<String> = names(&file(page)).difference(&known).cloned().collect();
         assert!(unknown.is_empty(), "{page} uses {unknown:?}, which no agent tells");
     }
-    assert_eq!(names(&file("docs/guide/monitoring.md")), told, "the guide lists what agents tell");
+    assert_eq!(names(&file("docs/reference/metrics.md")), told, "the reference lists what agents tell");
 }
 
 /// Every query of the dashboard is one that Prometheus understands.

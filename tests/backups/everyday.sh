@@ -20,7 +20,7 @@ soon has 'verified, manual' backup ls
 lacks 'changed meanwhile' backup ls
 has 'regrow_data_backup_last_verified_timestamp_seconds\{slot="shop-web-0"\} 1' curl -s --unix-socket n1/regrow.sock localhost/metrics
 metric_names() { grep -o 'regrow_data_backup_[a-z_]*' "$@" | sort -u; }
-is "$(metric_names "$REPOSITORY/docs/guide/backups.md")" metric_names <(curl -s --unix-socket n1/regrow.sock localhost/metrics)
+is "$(metric_names "$REPOSITORY/docs/reference/backups.md")" metric_names <(curl -s --unix-socket n1/regrow.sock localhost/metrics)
 backup restore --to copy
 is "ok 1" eval "sqlite3 copy/shop-web-0/files/db.sqlite3 'pragma integrity_check' 'select max(id) >= $committed from orders' | xargs"
 is "$PWD/master.key" readlink copy/shop-web-0/files/uploads/link

@@ -156,14 +156,14 @@ impl Drop for Machines {
 #[test]
 fn one_command_makes_a_cluster() {
     needs!(SSHD, NAMESPACES, WEB, "curl", "etcd", "strip", "sudo");
-    follow("cluster.md", Machines::make(&[LAPTOP]));
+    follow("guide/cluster.md", Machines::make(&[LAPTOP]));
 }
 
 #[test]
 #[ignore = "make soak: it loses four machines, one after the other"]
 fn a_cluster_by_hand() {
     needs!(SSHD, NAMESPACES, WEB, "curl", "etcd", "strip", "sudo");
-    follow("cluster-by-hand.md", Machines::make(&[1, 2, 3, 4]));
+    follow("toolbox/cluster-by-hand.md", Machines::make(&[1, 2, 3, 4]));
 }
 
 fn follow(page: &str, mut machines: Machines) {

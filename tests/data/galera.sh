@@ -38,7 +38,7 @@ soon has n4 regrow node ls
 cp "$REPOSITORY"/examples/galera/* shop
 sed -i 's/{spread: node}/{spread: node, nodes: [n2, n3, n4]}/' shop/regrow.yaml
 echo '  client: {command: [sleep, "3600"], watch: [], environment: {DB: "${service.galeradb}"}, placement: {nodes: [n1]}}' >>shop/regrow.yaml
-sed -n '/secret set icinga-db/,/^regrow deploy/p' "$REPOSITORY/docs/guide/databases.md" | env -C shop timeout 240 bash -e
+sed -n '/secret set icinga-db/,/^regrow deploy/p' "$REPOSITORY/examples/galera/README.md" | env -C shop timeout 240 bash -e
 database=$(regrow shell icinga-client -- printenv DB)
 MYSQL_PWD=$(regrow shell icinga-client -- printenv DB_PASSWORD)
 export MYSQL_PWD

@@ -1,5 +1,5 @@
 #!/bin/bash
-# examples/mysql, set up as its guide says. Its disk loses power under writes, right after each rotation of the master key.
+# examples/mysql, set up as its README says. Its disk loses power under writes, right after each rotation of the master key.
 # shellcheck source=tests/delivery/lib.sh disable=SC2119
 . "$REPOSITORY/tests/delivery/lib.sh"
 
@@ -28,7 +28,7 @@ cp "$REPOSITORY"/examples/mysql/* .
 export REGROW_DATA=$top/n1
 regrow secret new-key /etc/regrow/master.key
 agent 1
-sed -n '/secret set keyring-password/,/^regrow apply/p' "$REPOSITORY/docs/guide/databases.md" | bash -e || { regrow logs db && false; }
+sed -n '/secret set keyring-password/,/^regrow apply/p' "$REPOSITORY/examples/mysql/README.md" | bash -e || { regrow logs db && false; }
 sql "CREATE DATABASE shop; CREATE TABLE shop.cards (id SERIAL, number text) ENCRYPTION='N'; ALTER TABLE shop.cards ENCRYPTION='Y'"
 touch acknowledged
 

@@ -35,7 +35,7 @@ fn follow_page(page: &str, script: &str, host_count: u8, client: &OsStr) {
 #[test]
 fn getting_started_is_true() {
     needs!(MACHINES);
-    follow_page("../getting-started.md", "getting_started.sh", 2, "".as_ref());
+    follow_page("getting-started.md", "getting_started.sh", 2, "".as_ref());
 }
 
 #[test]
@@ -86,7 +86,7 @@ mod long {
 
     /// `client`: the program of the laptop; empty for the full one.
     fn follow_tutorial(client: &OsStr) {
-        follow_page("tutorial.md", "tutorial.sh", 4, client);
+        follow_page("guide/tutorial.md", "tutorial.sh", 4, client);
     }
 
     #[test]

@@ -1,5 +1,5 @@
 #!/bin/bash
-# examples/delivery, set up as its guide says: from `git push` to the new version, with real git, apt and Docker.
+# examples/delivery, set up as its README says: from `git push` to the new version, with real git, apt and Docker.
 # With REGROW_FULL=1 also an update under load, a fault that the replica finds, kills, and a rollback.
 # shellcheck source=tests/delivery/lib.sh disable=SC2016,SC2119,SC2164
 . "$REPOSITORY/tests/delivery/lib.sh"
@@ -10,7 +10,7 @@ start_agent() { start 1 agent env -u REGROW_DATA regrow agent --data /var/lib/ag
 start_agent
 mkdir site && cp -r "$REPOSITORY/examples/delivery" shop && cd shop
 git config --global user.name Ada && git config --global user.email ada@example.org
-awk '/^```sh$/ { on = !seen++; next } /^```/ { on = 0 } on' "$REPOSITORY/docs/guide/pipeline.md" |
+awk '/^```sh$/ { on = !seen++; next } /^```/ { on = 0 } on' "$REPOSITORY/examples/delivery/README.md" |
     sed "s|/srv/shop|$top/site|g" | bash -e
 push() { git commit -qam "$1" --allow-empty && git push origin main 2>&1 | sed 's/^remote: //; s/ *$//' | tee -a ../push.log; }
 shop() { curl -fsS http://127.0.0.1:8080/; }

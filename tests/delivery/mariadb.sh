@@ -8,7 +8,7 @@ cp "$REPOSITORY"/examples/mariadb/* .
 export REGROW_DATA=$top/n1
 regrow secret new-key /etc/regrow/master.key
 agent 1
-sed -n '/^install .*mariadb/,/^regrow apply/p' "$REPOSITORY/docs/guide/secrets.md" | bash -e
+sed -n '/^install .*mariadb/,/^regrow apply/p' "$REPOSITORY/examples/mariadb/README.md" | bash -e
 sql() { mariadb --no-defaults --socket /srv/mariadb/socket -Nse "$1"; }
 file=$(sql 'SELECT @@file_key_management_filename')
 is tmpfs stat -fc %T "$file"

@@ -69,11 +69,11 @@ fn the_page_is_true() {
     agent.start_on(&hosts, 1, &["agent", "--node", "n1"]);
     support::until("the agent answers", || agent.try_status());
     agent.write("gitconfig", "[user]\nname = ops\nemail = ops@example.com\n");
-    for example in guide::examples("git.md") {
+    for example in guide::examples("guide/git.md") {
         let script = format!("regrow() {{ \"$0\" --data data \"$@\"; }}; exec 2>&1\n{}", example.command);
         let mut shell = hosts.command(1, "sh");
         shell.args(["-c", &script, support::program()]).current_dir(agent.path(""));
         shell.env("GIT_CONFIG_GLOBAL", agent.path("gitconfig")).env("no_proxy", "*");
-        example.check("git.md", &String::from_utf8_lossy(&shell.output().expect("sh runs").stdout));
+        example.check("guide/git.md", &String::from_utf8_lossy(&shell.output().expect("sh runs").stdout));
     }
 }

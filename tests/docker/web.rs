@@ -134,7 +134,7 @@ fn the_guide_is_true() {
     let node = Node::start();
     node.engine.build("shop-web:1", "");
     node.engine.build("shop-web:2", "RUN touch /two");
-    guide::run("containers.md", |shell| {
+    guide::run("toolbox/containers.md", |shell| {
         shell.current_dir(node.cluster.folder.path());
         shell.env("REGROW_DATA", node.cluster.path("data")).env("DOCKER_HOST", node.engine.url());
     });

@@ -69,7 +69,7 @@ posted() { slack state | jq -er --arg text "$1" '.messages[].replies[]? | select
 echo xoxb-test >slack.token
 echo xapp-test >slack-app.token
 cat >>regrow.yaml <<END
-$(sed -n '/^chat:/,/terminate:/p' "$REPOSITORY/docs/guide/launch.md")
+$(sed -n '/^chat:/,/terminate:/p' "$REPOSITORY/examples/launch/README.md")
   slack: {url: "$(<slack.url)/api", token: {file: slack.token}, app_token: {file: slack-app.token}}
   users: {U0ALICE: {name: alice, role: operator, environments: [dev]}}
 END

@@ -298,7 +298,7 @@ fn the_guide_is_true() {
     needs!("python3");
     let mut cluster = Cluster::empty();
     let door = cluster.ports.one().to_string();
-    guide::run("gossip.md", |shell| {
+    guide::run("toolbox/gossip.md", |shell| {
         shell.current_dir(cluster.folder.path()).env("PORT", &door).env("NO_COLOR", "1");
         for (name, value) in [("REGROW_HTTP", "off"), ("REGROW_ETCD", "off"), ("REGROW_RPC", "off")] {
             shell.env(name, value);

@@ -8,13 +8,13 @@ use std::path::Path;
 #[test]
 fn the_page_is_true() {
     needs!("python3");
-    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/guide/jobs.md");
+    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/toolbox/jobs.md");
     let page = std::fs::read_to_string(page).expect("the page");
     let first = |of: &str| page.split(of).nth(1).and_then(|rest| rest.split("```").next()).expect("an example");
     let cluster = Cluster::empty();
     cluster.write("regrow.yaml", first("```yaml\n"));
     cluster.write("greet.sh", first("```sh\n"));
-    guide::run("jobs.md", |shell| {
+    guide::run("toolbox/jobs.md", |shell| {
         shell.current_dir(cluster.folder.path()).env("REGROW_DATA", cluster.path("data"));
         for door in ["HTTP", "ETCD", "GOSSIP", "RPC"] {
             shell.env(format!("REGROW_{door}"), "off");

@@ -55,7 +55,7 @@ fn the_page_is_true() {
     let mut cluster = Cluster::with_spec(spec.expect("an example"));
     cluster.start(&["up"]);
     support::until("the lines are archived", || cluster.run(&["logs", "shop", "timed"]).stdout.pop());
-    guide::run("logs.md", |shell| _ = shell.env("REGROW_DATA", cluster.path("data")));
+    guide::run("guide/logs.md", |shell| _ = shell.env("REGROW_DATA", cluster.path("data")));
 }
 
 #[test]

@@ -12,7 +12,7 @@ fn the_guide_is_true() {
     let mut cluster = Cluster::empty();
     let address = format!("127.0.0.1:{}", cluster.ports.one());
     cluster.start_and_wait(&["agent", "--http", &address]);
-    guide::run("scripts.md", |shell| {
+    guide::run("toolbox/scripts.md", |shell| {
         shell
             .current_dir(repository())
             .env("REGROW_DATA", cluster.path("data"))

@@ -1,4 +1,4 @@
-"""Starts every complete spec of the guides with a real agent.
+"""Starts every complete spec of the manual and of the toolbox with a real agent.
 
 A block of YAML with a top-level `cluster:` is a complete spec. The words after a fence's language mean:
 
@@ -31,6 +31,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 ROOT = Path(__file__).resolve().parents[2]
+DOCS = ROOT / "docs"
 WAIT_S = 60
 PARALLEL = 4
 # Replaces every outside service. It accepts connections and answers nothing.
@@ -42,8 +43,8 @@ WEB = ["web/server.py", "template/haproxy.cfg.j2"]
 EXAMPLES = {
     "builds.md": ["delivery/api"],
     "checks.md": WEB,
+    "domains.md": WEB,
     "replicas.md": WEB,
-    "routes.md": WEB,
     "scripts.md": ["scripts/cgi-bin"],
     "secrets.md": WEB,
     "spec.md": WEB,
@@ -97,8 +98,14 @@ def named_blocks(page: Path, mark: str) -> dict[str, str]:
     return {block.words[2]: block.text for block in blocks(page) if len(block.words) == 3 and block.words[1] == mark}
 
 
+def find_pages() -> list[Path]:
+    """All pages for users, except the generated one."""
+    patterns = ["*.md", "guide/*.md", "reference/*.md", "toolbox/*.md"]
+    return sorted(page for pattern in patterns for page in DOCS.glob(pattern) if page.name != "commands.md")
+
+
 def find_cases() -> Iterator[Case]:
-    for page in [ROOT / "docs/concepts.md", *sorted((ROOT / "docs/guide").glob("*.md"))]:
+    for page in find_pages():
         for block in blocks(page):
             if not re.search(r"(?m)^cluster:", block.text):
                 continue
@@ -106,7 +113,7 @@ def find_cases() -> Iterator[Case]:
                 yield Case(page, block)
             elif block.words != ["console", "run"] or page.name not in RUN_ELSEWHERE:
                 raise Failure(f"{Case(page, block)}: no test starts this spec; put it in a block of YAML")
-            elif f'"{page.name}"' not in (ROOT / RUN_ELSEWHERE[page.name]).read_text():
+            elif f'"{page.relative_to(DOCS)}"' not in (ROOT / RUN_ELSEWHERE[page.name]).read_text():
                 raise Failure(f"{RUN_ELSEWHERE[page.name]} does not run {page.name}")
 
 

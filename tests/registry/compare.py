@@ -229,7 +229,7 @@ def results(agent):
 def main():
     threading.Thread(target=ThreadingHTTPServer(("127.0.0.1", 9700), Service).serve_forever, daemon=True).start()
     theirs, ours = ThreadPoolExecutor().map(results, [Agent("consul", 9500), Agent("regrow", 8500)])
-    guide = " ".join(Path(os.environ["REPOSITORY"], "docs/guide/consul.md").read_text().split())
+    guide = " ".join(Path(os.environ["REPOSITORY"], "docs/toolbox/consul.md").read_text().split())
     wrong = [f"{name}\n  Consul: {theirs[name]}\n  Regrow: {ours[name]}" for name in ours if (theirs[name] != ours[name]) != (name in DIFFERENCES)]
     wrong += [f"the guide does not say: {words}" for words in DIFFERENCES.values() if words not in guide]
     print(f"{len(ours)} results, {len(DIFFERENCES)} listed differences")

@@ -93,11 +93,11 @@ fn the_page_is_true() {
     let (mut agent, hosts) = (Cluster::empty(), Hosts::make(1));
     agent.start_on(&hosts, 1, &["agent", "--node", "n1", "--http", "127.0.0.1:8500", "--dns", "127.0.0.1:8600"]);
     support::until("the agent answers", || agent.try_status());
-    for example in guide::examples("registry.md") {
+    for example in guide::examples("toolbox/registry.md") {
         let script = format!("regrow() {{ \"$0\" --data data \"$@\"; }}; exec 2>&1\n{}", example.command);
         let mut shell = hosts.command(1, "sh");
         shell.args(["-c", &script, support::program()]).current_dir(agent.path(""));
-        example.check("registry.md", &String::from_utf8_lossy(&shell.output().expect("sh runs").stdout));
+        example.check("toolbox/registry.md", &String::from_utf8_lossy(&shell.output().expect("sh runs").stdout));
     }
 }
 

@@ -107,7 +107,7 @@ soon has 'api +3 +1 .*api-0 +3 +1 ' regrow status --wide
 has 'regrow_route_endpoint_errors_total\{route="api",endpoint="api-0"\} 1' curl -s 127.0.0.1:8500/metrics
 curl -s 127.0.0.1:8500/metrics | tee metrics | promtool check metrics
 metric_names() { grep -oP 'regrow_(route|proxy)_\w+' "$1" | sed -E 's/_(bucket|count|sum)$//' | sort -u; }
-is "$(metric_names "$REPOSITORY/docs/guide/routes.md")" metric_names metrics
+is "$(metric_names "$REPOSITORY/docs/reference/routes.md")" metric_names metrics
 has 'https://shop.test/api +api \(1 healthy\) +serving +cluster, until' regrow route ls
 has 'https://shop.test/api.*<svg.*api-0' curl -s 127.0.0.1:8500/ui/route/api
 has 'tcp://\*:81.*<svg' curl -s 127.0.0.1:8500/ui/routes

@@ -189,7 +189,7 @@ fn a_record_has_a_history_with_times() {
 fn the_guide_is_true() {
     let mut cluster = Cluster::empty();
     cluster.start_and_wait(&["agent", "--etcd", "127.0.0.1:0"]);
-    guide::run("store.md", |shell| {
+    guide::run("toolbox/store.md", |shell| {
         shell.current_dir(cluster.folder.path()).env("REGROW_DATA", cluster.path("data"));
         shell.env_remove("REGROW_STORE").env("NO_COLOR", "1");
     });

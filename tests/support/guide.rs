@@ -13,9 +13,9 @@ pub struct Example {
 }
 
 /// The commands of a page's blocks that begin with a fence of `console run`, in order. A command with `<<'END'` goes on to
-/// the line `END`.
+/// the line `END`. `page` is relative to `docs/`.
 pub fn examples(page: &str) -> Vec<Example> {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/guide").join(page);
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs").join(page);
     let text = std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
     let mut examples: Vec<Example> = Vec::new();
     let mut inside = false;

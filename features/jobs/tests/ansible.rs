@@ -155,7 +155,7 @@ async fn jobs_that_are_missing() {
         let error: Value = serde_json::from_str(&answer).expect("JSON");
         let error = error["error"].as_str().expect("a sentence").to_owned();
         assert!(
-            status == 404 && error.contains(&format!("`{job}`")) && error.contains("docs/guide/jobs.md"),
+            status == 404 && error.contains(&format!("`{job}`")) && error.contains("docs/toolbox/jobs.md"),
             "{error}"
         );
     }

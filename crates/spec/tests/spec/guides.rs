@@ -11,7 +11,7 @@ fn docs() -> PathBuf {
 /// The rendered errors in a guide match the real output. `REGROW_UPDATE=1` writes them.
 #[test]
 fn errors_are_shown_as_they_are() {
-    let path = docs().join("guide/spec.md");
+    let path = docs().join("toolbox/spec.md");
     let text = std::fs::read_to_string(&path).expect("the guide");
     let block = |mark: &str| {
         let start = text.find(&format!("\n```{mark}\n")).expect("a block") + mark.len() + 5;

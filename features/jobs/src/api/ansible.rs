@@ -149,7 +149,7 @@ async fn start(
         Err(AgentError::NotFound(_)) => Err(Refusal {
             kind: RefusalKind::NotFound,
             error: format!(
-                "there is no job `{}`: add it under `jobs:` in the spec, with the parameters {}; docs/guide/jobs.md \
+                "there is no job `{}`: add it under `jobs:` in the spec, with the parameters {}; docs/toolbox/jobs.md \
                  has an example to copy{}",
                 request.job,
                 request.fields.join(", "),
