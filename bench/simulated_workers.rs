@@ -9,12 +9,13 @@
 use regrow_agent::uplink::{ControlNodes, Hello, Recipient, Uplink, UplinkEvent};
 use regrow_api::BoxFuture;
 use regrow_client::credentials::Access;
-use regrow_control::reconcile::{Input, Output, Reconciler, StoreChange};
+use regrow_control::reconcile::{Input, Output, Reconciler};
 use regrow_model::observed::{EndpointState, Node};
 use regrow_model::plan::CheckTarget;
 use regrow_model::process::{Exit, ProcessId};
 use regrow_model::{Action, Handle, Name, Observation, Outcome, Revision};
 use regrow_node::clock::now;
+use regrow_plan::StoreChange;
 use regrow_sys::lock;
 use serde::Serialize;
 use std::collections::{BTreeMap, HashSet};

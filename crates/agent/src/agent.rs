@@ -15,11 +15,6 @@ use regrow_api::AgentError;
 use regrow_api::access::Caller;
 use regrow_control::access::Identity;
 use regrow_control::doctor::clock::Offset;
-use regrow_control::features::app::DeployError;
-use regrow_control::features::data_backup::BackupError;
-use regrow_control::features::pool::PoolError;
-use regrow_control::features::registry::RegistryError;
-use regrow_control::features::secret::SecretError;
 use regrow_control::metrics::Page;
 use regrow_control::reconcile::{Answer, Command, CommandError, Input, Reconciler};
 use regrow_control::status::StoreOutage;
@@ -222,25 +217,11 @@ fn ending() -> AgentError {
 
 /// The refusal of an order, as an API answers it.
 pub fn order(error: &regrow_control::apply::OrderError) -> AgentError {
-    use regrow_control::apply::OrderError;
-    match error {
-        OrderError::NoGroup { .. }
-        | OrderError::NoInstance(_)
-        | OrderError::NoNode { .. }
-        | OrderError::Data(regrow_control::features::data::DataError::NotFound(_))
-        | OrderError::Deploy(
-            DeployError::NotFound(_)
-            | DeployError::NoCommit { .. }
-            | DeployError::NoGroup { .. }
-            | DeployError::NoDomain { .. },
-        )
-        | OrderError::Backup(
-            BackupError::NotFound(_) | BackupError::NoSuchNode(_) | BackupError::NoData | BackupError::NoBackup,
-        )
-        | OrderError::Pool(PoolError::NotFound(_))
-        | OrderError::Secret(SecretError::NotFound(_))
-        | OrderError::Registry(RegistryError::NotFound(_)) => AgentError::NotFound(error.to_string()),
-        OrderError::Backup(BackupError::NoReleaseFiles(_)) => AgentError::Unavailable(error.to_string()),
-        _ => AgentError::Refused(error.to_string()),
+    if error.is_not_found() {
+        AgentError::NotFound(error.to_string())
+    } else if error.is_retryable() {
+        AgentError::Unavailable(error.to_string())
+    } else {
+        AgentError::Refused(error.to_string())
     }
 }

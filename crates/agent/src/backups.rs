@@ -5,7 +5,7 @@
 use super::Agent;
 use crate::background::{Task, Ticker};
 use regrow_client::snapshot_file;
-use regrow_control::features::backup::{self, Order};
+use regrow_control::backup::{self, Order};
 use regrow_model::observed::BackupFile;
 use regrow_model::{Observation, Revision, Time};
 use regrow_node::clock::now;

@@ -3,9 +3,9 @@
 use crate::Agent;
 use crate::background::{Task, Ticker};
 use regrow_control::doctor::resources::data_disk_problem;
-use regrow_control::features::data::survey;
 use regrow_model::Observation;
 use regrow_model::condition::Subject;
+use regrow_scheduler::data::survey;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 

@@ -4,12 +4,10 @@
 use crate::record_store::Lease;
 use crate::{Agent, Memo, Task, Ticker};
 use futures_util::future::{OptionFuture, join_all};
-use regrow_control::features::member::failover::{
-    Candidate, PortState, SILENCE, candidates, is_accused, serves_nothing,
-};
 use regrow_model::key::LEADER;
 use regrow_model::{Key, Name, Standing};
 use regrow_node::clock::now;
+use regrow_scheduler::member::failover::{Candidate, PortState, SILENCE, candidates, is_accused, serves_nothing};
 use regrow_store::{Error, LeaseId, LeaseTimeToLiveRequest, RangeRequest};
 use std::collections::BTreeMap;
 use std::io::ErrorKind;

@@ -2,9 +2,10 @@
 
 use crate::task::spawn;
 use crate::workers::FeedRequest;
-use regrow_control::reconcile::{Answer, Command, CommandError, Input, Reconciler, StoreChange};
+use regrow_control::reconcile::{Answer, Command, CommandError, Input, Reconciler};
 use regrow_model::desired::NodeGoal;
 use regrow_model::{Name, Revision};
+use regrow_plan::StoreChange;
 use tokio::sync::{mpsc, oneshot};
 
 /// A message to the reconciler's loop.

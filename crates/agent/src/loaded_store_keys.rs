@@ -1,8 +1,8 @@
 //! The keys that the reconciler has, to find the deleted ones when the store is read again.
 
-use regrow_control::reconcile::StoreChange;
 use regrow_model::Revision;
 use regrow_model::key::ROOT;
+use regrow_plan::StoreChange;
 use std::collections::{BTreeSet, HashSet};
 
 pub(crate) struct LoadedStoreKeys {

@@ -3,8 +3,8 @@
 use super::Agent;
 use crate::background::{Task, Ticker};
 use crate::inbox::Message;
-use regrow_control::features::template;
 use regrow_control::reconcile::Input;
+use regrow_control::template;
 use regrow_model::plan::Rule;
 use regrow_model::{Kind, lookup};
 use regrow_node::lookup::Resolver;

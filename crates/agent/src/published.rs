@@ -1,11 +1,11 @@
 //! The state that the reconciler's loop publishes, so that APIs and tasks need not ask it.
 
 use crate::workers::Outboxes;
-use regrow_control::features::registry::{Catalog, Stale};
 use regrow_control::metrics::HealthyCount;
 use regrow_control::reconcile::{Input, Overlay, Reconciler};
 use regrow_model::desired::Cluster;
 use regrow_model::{Key, Revision, Time, View};
+use regrow_scheduler::registry::{Catalog, Stale};
 use regrow_sys::lock;
 use std::sync::{Arc, Mutex};
 use tokio::sync::{oneshot, watch};

@@ -6,11 +6,12 @@ use crate::uplink::Uplink;
 use bytes::Bytes;
 use regrow_client::exit::{Code, Failure};
 use regrow_control::metrics::Tally;
-use regrow_control::reconcile::{CommitError, StoreChange, Transaction};
+use regrow_control::reconcile::CommitError;
 use regrow_model::desired::NodeGoal;
 use regrow_model::key::{Change, FILES, JOBS, LEADER, REMOVED, ROOT, Record};
 use regrow_model::{Key, Name, Revision};
 use regrow_node::clock::now;
+use regrow_plan::{StoreChange, Transaction};
 use regrow_store::relocate::Switch;
 use regrow_store::{
     Compare, CompareOp, CompareTarget, DeleteRangeRequest, Error, EventKind, KeyValue, LeaseId, Op, PutRequest,

@@ -6,9 +6,8 @@ use crate::agent::{Agent, order};
 use crate::output::Logs;
 use regrow_api::wire::{EventsQuery, LogsQuery, RenderedFile, RenderedTemplate, UsageQuery};
 use regrow_api::{AgentError, BoxFuture, Lines, OutputOf};
-use regrow_control::apply::{self, Difference, Replication, Resolved};
+use regrow_control::apply::{self, Replication};
 use regrow_control::explain::{self, Explanation};
-use regrow_control::features::data::warnings::{of_move, of_scale};
 use regrow_control::reconcile::{Answer, Command};
 use regrow_control::status::hosts::ClusterHosts;
 use regrow_control::status::usage::Usage;
@@ -18,6 +17,8 @@ use regrow_model::secret::Placeholder;
 use regrow_model::spec::Encrypt;
 use regrow_model::{Kind, Name, Plan, Ref};
 use regrow_node::clock::now;
+use regrow_plan::{Difference, Resolved};
+use regrow_scheduler::data::warnings::{of_move, of_scale};
 
 use std::time::Instant;
 
@@ -75,9 +76,8 @@ impl Agent {
                     self.docker().pin(resolved).await?;
                     if !resolved.spec.routes.is_empty() {
                         let spec = resolved.spec.clone();
-                        warnings = self
-                            .report(move |it| regrow_control::features::route::unknown_services(&it.view, &spec))
-                            .await?;
+                        warnings =
+                            self.report(move |it| regrow_proxy_planner::unknown_services(&it.view, &spec)).await?;
                     }
                     if resolved.spec.store.encrypt == Encrypt::All {
                         secrets::keyring(self).await?;

@@ -2,8 +2,8 @@
 
 use super::Agent;
 use crate::background::{Task, Ticker};
-use regrow_control::features::member::on_other_store;
 use regrow_node::clock::now;
+use regrow_scheduler::member::on_other_store;
 use std::time::Duration;
 
 pub(super) fn task(agent: &Agent) -> Task {

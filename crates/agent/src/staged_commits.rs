@@ -9,9 +9,9 @@
 //!
 //! Why so: `docs/design/0033-agents-on-one-store.md`.
 
-use regrow_control::reconcile::StoreChange;
 use regrow_model::Revision;
 use regrow_model::key::{DECIDED, ROOT, STAGED};
+use regrow_plan::StoreChange;
 use regrow_store::{
     Compare, CompareOp, CompareTarget, DeleteRangeRequest, Error, KeyValue, Op, PutRequest, RangeRequest, Store,
     TxnRequest,

@@ -2,8 +2,8 @@
 
 use super::Agent;
 use crate::background::{Task, Ticker};
-use regrow_control::features::service::removed::unused_indexes;
 use regrow_model::Key;
+use regrow_scheduler::service::removed::unused_indexes;
 use regrow_store::{Compare, CompareOp, CompareTarget, DeleteRangeRequest, Op, Revision, TxnRequest};
 use std::collections::BTreeSet;
 use std::time::Duration;

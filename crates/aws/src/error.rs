@@ -3,7 +3,7 @@
 //! Source: "Error codes for the Amazon EC2 API" and "Eventual consistency in the Amazon EC2 API".
 
 use super::Service;
-use regrow_control::features::machines::{CloudError, CloudErrorKind};
+use regrow_ec2_planner::machines::{CloudError, CloudErrorKind};
 use std::fmt;
 
 const THROTTLED: &[&str] = &[

@@ -26,7 +26,7 @@ use aws_sigv4::http_request::{SignableBody, SignableRequest, SigningSettings, si
 use aws_sigv4::sign::v4::SigningParams;
 use credentials::CredentialChain;
 use http::{HeaderName, HeaderValue};
-use regrow_control::features::machines::CloudErrorKind;
+use regrow_ec2_planner::machines::CloudErrorKind;
 use regrow_http::tls::Tls;
 use regrow_http::{Request, Response, Target};
 use std::sync::Arc;

@@ -2,7 +2,7 @@
 
 use super::{AwsError, Service, post};
 use aws_credential_types::Credentials;
-use regrow_control::features::machines::CloudErrorKind;
+use regrow_ec2_planner::machines::CloudErrorKind;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 

@@ -2,7 +2,7 @@
 
 use crate::exit::{Failure, print, print_json};
 use regrow_api::wire::Applied;
-use regrow_control::apply::Difference;
+use regrow_plan::Difference;
 use std::fmt::Write;
 
 /// Prints a plan.

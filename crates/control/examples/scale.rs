@@ -5,13 +5,14 @@
 
 #![expect(clippy::print_stdout, clippy::disallowed_types, reason = "a measuring program has a clock and an output")]
 
-use regrow_control::features::group::at_most_one;
-use regrow_control::reconcile::{Command, Input, Output, Reconciler, StoreChange, Ticket};
+use regrow_control::reconcile::{Command, Input, Output, Reconciler, Ticket};
 use regrow_model::desired::{Assignment, Goal};
 use regrow_model::event::EventKind;
 use regrow_model::key::{Change, Record};
 use regrow_model::observed::{Endpoint, EndpointState, Instance, Member, Node, Phase, Service};
 use regrow_model::{CauseId, Event, EventId, InstanceId, Name, Peer, Peers, Ref, Revision, Standing, Time};
+use regrow_plan::StoreChange;
+use regrow_scheduler::lifecycle::at_most_one;
 use serde_json::json;
 use std::collections::{BTreeMap, VecDeque};
 use std::hint::black_box;

@@ -6,13 +6,14 @@
 
 #![expect(clippy::print_stdout, clippy::disallowed_types, reason = "a measuring program has a clock and an output")]
 
-use regrow_control::features::template;
 use regrow_control::metrics::{self, Known, Page, Tally};
-use regrow_control::reconcile::{Command, Input, Output, Reconciler, StoreChange};
+use regrow_control::reconcile::{Command, Input, Output, Reconciler};
+use regrow_control::template;
 use regrow_model::key::{Change, Record};
 use regrow_model::observed::{Endpoint, EndpointState, Node, Service};
 use regrow_model::process::ProcessId;
 use regrow_model::{CauseId, Found, InstanceId, Name, Observation, Outcome, Revision, Time, View};
+use regrow_plan::StoreChange;
 use std::collections::BTreeMap;
 use std::time::Instant;
 
@@ -70,7 +71,7 @@ backend {{ name }}
 ";
 
 /// A spec with so many services of one group each.
-fn spec(services: usize, size: usize) -> regrow_control::apply::Resolved {
+fn spec(services: usize, size: usize) -> regrow_plan::Resolved {
     let all =
         |each: &dyn Fn(usize) -> String| format!("{{{}}}", (0..services).map(each).collect::<Vec<_>>().join(", "));
     let text = SPEC.replace("SERVICES", &all(&|n| format!("s{n}: {{checks: [{{tcp: true}}]}}"))).replace(

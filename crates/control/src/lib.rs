@@ -1,26 +1,23 @@
-//! What decides. Pure: functions from the [`regrow_model::View`] and the time to a [`regrow_model::Plan`].
+//! Runs the planners of the scheduler and of the features, and turns commands into records. Pure.
 //!
-//! - [`access`]: who may do what, over every API.
-//! - [`features`]: the planners, one folder a noun.
-//! - [`governor`]: which of what they want may happen now.
-//! - [`exec`]: a command on many hosts.
-//! - [`metrics`]: the numbers that monitoring reads.
-//! - [`explain`]: why something is as it is, for people.
+//! - [`reconcile`]: the rules of the runtime, as a state machine. It has the list of planners.
 //! - [`apply`]: what users ask for, turned into records.
-//! - [`reconcile`]: the rules of the runtime, as a state machine.
-//! - [`status`]: the cluster at a glance.
+//! - [`status`], [`explain`], [`metrics`] and [`doctor`]: what the records say, for people and for monitoring.
+//! - [`access`]: who may do what, over every API.
+//! - [`workers`]: what a worker may read and write.
+//! - [`template`], [`job`] and [`backup`]: the decisions about templates, runs of jobs, and snapshots of the store.
 
 pub mod access;
 pub mod apply;
+pub mod backup;
 pub mod doctor;
 pub mod explain;
-pub mod features;
-pub mod governor;
+pub mod job;
 pub mod metrics;
 pub mod reconcile;
 pub mod status;
+pub mod template;
 pub mod workers;
 
-#[cfg(any(test, feature = "suite"))]
-#[doc(hidden)]
-pub mod world;
+#[cfg(test)]
+mod scenarios;

@@ -3,7 +3,7 @@
 //! **Flow.** [`Queue::submit`] makes a run durable and answers. A [`worker`] is woken, claims it with its fence, has a
 //! [`Runner`] carry it out, beats meanwhile, and settles it. [`tend`] does what nobody asks for: it takes runs from
 //! workers that are lost, ends those that are too late, lets parked ones go on, begins what schedules say, forgets what
-//! is old. Every decision is made by `regrow_control::features::job`; here are the protocols that make one of them win.
+//! is old. Every decision is made by `regrow_control::job`; here are the protocols that make one of them win.
 //!
 //! **Guarantees.** What was accepted is on disk and ends exactly once in a final state. At most one worker runs a run:
 //! it is claimed by comparing its fence, a number that changes with each change of the run, and settled by comparing it

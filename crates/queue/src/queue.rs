@@ -2,8 +2,8 @@
 
 use crate::Error;
 use bytes::Bytes;
-use regrow_control::features::job::queue::SlotKey;
-use regrow_control::features::job::schedule::Fired;
+use regrow_control::job::queue::SlotKey;
+use regrow_control::job::schedule::Fired;
 use regrow_model::run::{Run, State, Worker};
 use regrow_model::{Name, RunId, Time};
 use std::collections::{BTreeMap, BTreeSet};

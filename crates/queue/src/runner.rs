@@ -2,7 +2,7 @@
 
 use crate::BoxFuture;
 use crate::limits::LINES_WAITING;
-use regrow_control::features::job::policy::{End, Halt};
+use regrow_control::job::policy::{End, Halt};
 use regrow_model::run::{Line, Run};
 use std::sync::Arc;
 use std::time::Instant;

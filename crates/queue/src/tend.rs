@@ -3,9 +3,9 @@
 use crate::limits::{SWEEP, TEND};
 use crate::queue::{BoxFuture, Clock, Queue};
 use crate::worker::{fresh_id, until};
-use regrow_control::features::job::order::{OrderError, RunRequest};
-use regrow_control::features::job::policy;
-use regrow_control::features::job::schedule::{self, Fired};
+use regrow_control::job::order::{OrderError, RunRequest};
+use regrow_control::job::policy;
+use regrow_control::job::schedule::{self, Fired};
 use regrow_model::run::{Order, Run};
 use regrow_model::{Entry, Name, Time, desired};
 use std::collections::{BTreeMap, BTreeSet};

@@ -5,7 +5,7 @@ use crate::limits::{AGAIN, BEAT, CHUNK_BYTES_MAX, CHUNK_WAIT, GIVE_UP, ROOM_MAX,
 use crate::log::Log;
 use crate::queue::{BoxFuture, Claim, Clock, Queue, WorkerSession};
 use crate::runner::{Runner, Stop, output};
-use regrow_control::features::job::policy::{self, End, Halt};
+use regrow_control::job::policy::{self, End, Halt};
 use regrow_model::run::{Line, Run, RunEvent, RunResult, State, Task, Worker};
 use regrow_model::{Name, RunId};
 use regrow_sys::random::random;

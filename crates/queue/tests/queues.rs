@@ -1,6 +1,6 @@
 //! Every queue passes the one suite: on the embedded store, on a real etcd, on a real Redis.
 
-use regrow_control::features::job::policy::End;
+use regrow_control::job::policy::End;
 use regrow_model::run::{Line, Run};
 use regrow_model::{RunId, Time};
 use regrow_queue::suite::{self, ManualClock};

@@ -1,7 +1,8 @@
 //! Where a test can plant a bug: between the rules of the runtime and everything else.
 
-use regrow_control::reconcile::{Input, Transaction};
+use regrow_control::reconcile::Input;
 use regrow_model::{Action, Outcome, View};
+use regrow_plan::Transaction;
 
 /// Sits between a reconciler and the virtual world and store. The default of each method changes nothing.
 pub trait Seam {

@@ -3,7 +3,6 @@
 use crate::program::Program;
 use crate::rng::Rng;
 use crate::world::{Flaw, READ};
-use regrow_control::apply::Resolved;
 use regrow_model::desired::Source;
 use regrow_model::duration::Span;
 use regrow_model::spec::{
@@ -11,6 +10,7 @@ use regrow_model::spec::{
     Wait,
 };
 use regrow_model::{Kind, Name, Ref};
+use regrow_plan::Resolved;
 use std::collections::BTreeMap;
 use std::time::Duration;
 

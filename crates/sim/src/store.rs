@@ -1,9 +1,10 @@
 //! The virtual store: etcd's transactions over one map, without a disk.
 
-use regrow_control::reconcile::{CommitError, StoreChange, Transaction};
+use regrow_control::reconcile::CommitError;
 use regrow_model::event::EventKind;
 use regrow_model::key::{Change, Record};
 use regrow_model::{CauseId, Event, EventId, Key, Name, Revision, View};
+use regrow_plan::{StoreChange, Transaction};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

@@ -1,9 +1,9 @@
 //! The disk that holds the data of a node's instances. It asks for the same verdicts as a real node.
 
-use regrow_control::features::data::verdict::{Content, FoundData, Marking, identify, judge};
 use regrow_model::data::{DataCheck, DataLocation, ExpectedData, FileSystem, Marker};
 use regrow_model::observed::WorldError;
 use regrow_model::{InstanceId, Outcome, Time};
+use regrow_scheduler::data::verdict::{Content, FoundData, Marking, identify, judge};
 use std::collections::BTreeMap;
 
 /// A folder or a Docker volume.

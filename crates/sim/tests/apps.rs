@@ -1,11 +1,12 @@
 //! Two apps with the same names get new code, variables and rollbacks on control nodes and workers, while the leader is
 //! lost in every phase. Each ends on one whole release, no release command runs twice, and planted bugs are found.
 
-use regrow_control::features::app::Request;
-use regrow_control::reconcile::{Command, Input, Transaction};
+use regrow_app_planner::Request;
+use regrow_control::reconcile::{Command, Input};
 use regrow_model::View;
 use regrow_model::app::Phase;
 use regrow_model::key::{Change, Key, Record};
+use regrow_plan::Transaction;
 use regrow_sim::fleet::{Rule, Tally, run_apps};
 use regrow_sim::{Faithful, Seam};
 

@@ -1,10 +1,10 @@
 //! An operator renames and moves a database, adds and drops its data and rolls back, while nodes and disks fail. No instance
 //! starts on empty or outdated data without a confirmation, and planted bugs are found.
 
-use regrow_control::reconcile::Transaction;
 use regrow_model::data::ExpectedData;
 use regrow_model::key::{Change, Key};
 use regrow_model::{Action, Revision, View};
+use regrow_plan::Transaction;
 use regrow_sim::fleet::{Rule, Tally, run_edits};
 use regrow_sim::{Faithful, Operation, Seam};
 

@@ -2,10 +2,10 @@
 //! paused or misjudged, every rule of `regrow_sim::fleet` holds and the fleet is whole afterwards. And bugs that are
 //! planted are found.
 
-use regrow_control::reconcile::Transaction;
 use regrow_model::key::{Change, Key, Record};
 use regrow_model::process::Exit;
 use regrow_model::{Action, Outcome, Standing, Time, View};
+use regrow_plan::Transaction;
 use regrow_sim::fleet::{Rule, Tally, judge, run};
 use regrow_sim::{Faithful, Operation, Seam};
 

@@ -2,11 +2,12 @@
 //!
 //! Without these nobody would know whether the properties of `seeds.rs` hold, or are asleep.
 
-use regrow_control::reconcile::{Input, Transaction};
+use regrow_control::reconcile::Input;
 use regrow_model::desired::Goal;
 use regrow_model::key::{Change, Record};
 use regrow_model::process::{Exit, ProcessId};
 use regrow_model::{Action, CauseId, Handle, Key, Observation, Outcome, Time, View};
+use regrow_plan::Transaction;
 use regrow_sim::{Operation, Property, Seam, Weather, judge};
 use std::assert_matches;
 

@@ -2,11 +2,11 @@
 //! backup, and planted bugs are found.
 
 use crate::edits::variable;
-use regrow_control::reconcile::Transaction;
 use regrow_model::View;
 use regrow_model::backup::RestorePhase;
 use regrow_model::data::DataState;
 use regrow_model::key::{Change, Record};
+use regrow_plan::Transaction;
 use regrow_sim::fleet::{Rule, Tally, run_restores};
 use regrow_sim::{Faithful, Seam};
 

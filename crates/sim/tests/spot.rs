@@ -2,7 +2,7 @@
 
 #![allow(clippy::print_stderr, reason = "the figures of a run are its result")]
 
-use regrow_control::features::machines::QueueMessage;
+use regrow_ec2_planner::machines::QueueMessage;
 use regrow_model::event::EventKind;
 use regrow_model::machines::Market;
 use regrow_sim::Rng;

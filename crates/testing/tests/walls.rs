@@ -4,10 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 /// The core, from the bottom up. A crate may depend on those of earlier rows only.
-const CORE: [&[&str]; 8] = [
+const CORE: [&[&str]; 11] = [
     &["backoff", "text", "testing"],
     &["model", "sys"],
     &["detect", "gossip", "http", "redis-client", "render", "spec", "store"],
+    &["plan"],
+    &["scheduler"],
+    // The folder `planner` of each feature that has one. Cargo refuses a circle among them.
+    &[PLANNERS],
     &["control", "encryption"],
     &["api", "aws", "node", "queue"],
     &["client"],
@@ -15,6 +19,8 @@ const CORE: [&[&str]; 8] = [
     // They stand above the features: the binary lists them, and the simulator also runs the decisions of `app` and `notify`.
     &["regrow", "sim"],
 ];
+
+const PLANNERS: &str = "planners";
 
 /// The features that a feature may depend on. A new edge is a design decision.
 const FEATURE_EDGES: [(&str, &[&str]); 10] = [
@@ -31,7 +37,8 @@ const FEATURE_EDGES: [(&str, &[&str]); 10] = [
 ];
 
 /// Crates that read no clock, no randomness, no environment, no file and no socket.
-const PURE: [&str; 8] = ["backoff", "detect", "model", "spec", "render", "gossip", "control", "compose"];
+const PURE: [&str; 10] =
+    ["backoff", "detect", "model", "spec", "render", "gossip", "plan", "scheduler", "control", "compose"];
 
 /// What a pure crate's sources may not name, and why.
 const BANNED: [(&str, &str); 15] = [
@@ -98,11 +105,24 @@ fn names(folder: &str) -> BTreeSet<String> {
 }
 
 fn folder(krate: &str) -> PathBuf {
-    root().join(if names("features").contains(krate) { "features" } else { "crates" }).join(krate)
+    match krate.strip_suffix("-planner") {
+        Some(feature) => root().join("features").join(feature).join("planner"),
+        None if names("features").contains(krate) => root().join("features").join(krate),
+        None => root().join("crates").join(krate),
+    }
+}
+
+fn planners() -> BTreeSet<String> {
+    let candidates = names("features").into_iter().map(|feature| format!("{feature}-planner"));
+    candidates.filter(|planner| folder(planner).exists()).collect()
+}
+
+fn is_pure(krate: &str) -> bool {
+    PURE.contains(&krate) || krate.ends_with("-planner")
 }
 
 fn all_crates() -> BTreeSet<String> {
-    &names("crates") | &names("features")
+    [names("crates"), names("features"), planners()].into_iter().flatten().collect()
 }
 
 fn own_dependencies(krate: &str) -> Vec<String> {
@@ -114,7 +134,8 @@ fn own_dependencies(krate: &str) -> Vec<String> {
 }
 
 fn row(krate: &str) -> Option<usize> {
-    CORE.iter().position(|row| row.contains(&krate))
+    let name = if krate.ends_with("-planner") { PLANNERS } else { krate };
+    CORE.iter().position(|row| row.contains(&name))
 }
 
 fn dependencies(krate: &str) -> BTreeSet<String> {
@@ -171,11 +192,13 @@ fn assert_pure(folder: &Path) {
 
 #[test]
 fn the_core_points_one_way_and_knows_no_feature() {
-    assert_eq!(names("crates"), CORE.concat().into_iter().map(str::to_owned).collect());
-    for krate in CORE[..CORE.len() - 1].concat() {
+    let listed = CORE.concat().into_iter().filter(|name| *name != PLANNERS);
+    assert_eq!(names("crates"), listed.map(str::to_owned).collect());
+    for krate in (&names("crates") | &planners()).iter().filter(|krate| row(krate) < Some(CORE.len() - 1)) {
         for other in own_dependencies(krate) {
             assert!(row(&other).is_some(), "{krate} is of the core, and may not depend on the feature {other}");
-            assert!(row(&other) < row(krate), "{krate} may not depend on {other}");
+            let are_planners = planners().contains(krate) && planners().contains(&other);
+            assert!(are_planners || row(&other) < row(krate), "{krate} may not depend on {other}");
         }
     }
 }
@@ -205,12 +228,12 @@ fn the_client_has_no_code_of_the_agent() {
 
 #[test]
 fn pure_crates_touch_nothing() {
-    for krate in PURE {
+    for krate in all_crates().iter().filter(|krate| is_pure(krate)) {
         for dependency in dependencies(krate) {
             assert!(!BANNED_CRATES.contains(&dependency.as_str()), "{krate} is pure and may not use {dependency}");
         }
         for other in own_dependencies(krate) {
-            assert!(other == "text" || PURE.contains(&other.as_str()), "{krate} is pure and may not use {other}");
+            assert!(other == "text" || is_pure(&other), "{krate} is pure and may not use {other}");
         }
         assert_pure(&folder(krate).join("src"));
     }
@@ -224,7 +247,7 @@ fn the_decisions_of_features_are_pure() {
     let folders: Vec<&Path> =
         all.keys().filter(|path| path.ends_with("decide/mod.rs")).filter_map(|path| path.parent()).collect();
     assert!(folders.len() >= 5, "{folders:?}");
-    let impure = all_crates().into_iter().filter(|name| name != "text" && !PURE.contains(&name.as_str()));
+    let impure = all_crates().into_iter().filter(|name| name != "text" && !is_pure(name));
     let banned: Vec<String> = impure
         .map(|name| format!("regrow_{}::", name.replace('-', "_")))
         .chain(BANNED_CRATES.map(|name| format!("use {name}::")))
@@ -257,15 +280,11 @@ fn files_of_people_are_read_through_text() {
 }
 
 #[test]
-fn the_code_of_apps_has_typed_errors() {
-    for folder in [
-        "crates/model/src/app",
-        "crates/control/src/features/app",
-        "crates/build/src",
-        "features/app/src",
-        "features/git/src",
-    ] {
-        for (place, line) in code_lines(&root().join(folder)) {
+fn the_code_of_apps_and_clusters_has_typed_errors() {
+    let crates = ["plan", "scheduler", "control", "build", "app", "git", "proxy", "cluster"].map(str::to_owned);
+    let folders = crates.into_iter().chain(planners()).map(|krate| folder(&krate).join("src"));
+    for folder in folders.chain([root().join("crates/model/src/app")]) {
+        for (place, line) in code_lines(&folder) {
             let without_maps = line.replace("Map<String, String>", "");
             assert!(
                 !(without_maps.contains("Result<") && without_maps.contains(", String>")),
@@ -275,12 +294,49 @@ fn the_code_of_apps_has_typed_errors() {
     }
 }
 
-/// They read an app through `model::app`. Otherwise its planner and theirs would import each other.
+/// The top modules of a crate, each with the others that it names.
+fn imports_of_modules(krate: &str) -> BTreeMap<String, BTreeSet<String>> {
+    let top = folder(krate).join("src");
+    let entries = std::fs::read_dir(&top).expect("a folder").map(|entry| entry.expect("an entry").path());
+    let modules = BTreeSet::from_iter(entries.filter_map(|path| Some(path.file_stem()?.to_str()?.to_owned())));
+    let mut all = BTreeMap::new();
+    sources(&top, &mut all);
+    let mut imports: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+    for (path, text) in all.iter().filter(|(path, _)| !path.to_string_lossy().contains("tests")) {
+        let inside = path.strip_prefix(&top).expect("a source of the crate").with_extension("");
+        let module = inside.iter().next().expect("a name").to_string_lossy().into_owned();
+        let depth = inside.iter().filter(|part| *part != "mod").count();
+        let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or(text);
+        let code = Vec::from_iter(code.lines().filter(|line| !line.trim_start().starts_with("//"))).join(" ");
+        let code = code.replace(&"super::".repeat(depth), "crate::");
+        let named = code.split("crate::").skip(1).flat_map(first_segments);
+        let others = named.filter(|name| modules.contains(*name) && *name != module).map(str::to_owned);
+        let others = Vec::from_iter(others);
+        imports.entry(module).or_default().extend(others);
+    }
+    imports
+}
+
+/// `a` of the text `a::b(…)`, and `a` and `c` of `{a::b, c};`.
+fn first_segments(paths: &str) -> Vec<&str> {
+    let list = match paths.strip_prefix('{') {
+        Some(list) => Vec::from_iter(list.split(';').next().unwrap_or(list).split(',')),
+        None => vec![paths],
+    };
+    let is_end = |letter: char| !letter.is_alphanumeric() && letter != '_';
+    list.into_iter().filter_map(|path| path.trim_start().split(is_end).next()).collect()
+}
+
+/// So each can be read, tested and moved without those above it.
 #[test]
-fn other_planners_do_not_know_that_of_apps() {
-    for (place, line) in code_lines(&root().join("crates/control/src/features")) {
-        let names_it = ["features::app", "super::app", "{app,"].iter().any(|path| line.contains(path));
-        assert!(!names_it || place.contains("features/app/"), "{place}");
+fn the_modules_that_decide_are_in_no_circle() {
+    for krate in ["plan", "scheduler", "control"] {
+        let mut left = imports_of_modules(krate);
+        assert!(left.values().any(|imports| !imports.is_empty()), "{krate}: {left:?}");
+        while let Some(lowest) = left.iter().find(|(_, imports)| imports.iter().all(|it| !left.contains_key(it))) {
+            left.remove(&lowest.0.clone());
+        }
+        assert!(left.is_empty(), "{krate} has a circle among these modules: {left:#?}");
     }
 }
 

@@ -5,7 +5,7 @@ use regrow_agent::access::{Journal, record};
 use regrow_api::access::Guard;
 use regrow_api::wire::{AuditQuery, CreatedToken, TokenLine, TokenRequest, TokenState};
 use regrow_api::{AgentError, Lines};
-use regrow_control::features::data_backup::Request;
+use regrow_backup_planner::Request;
 use regrow_control::reconcile::Command;
 use regrow_model::access::{Revoked, Seal, TOKENS, Token};
 use regrow_model::limits::{TOKEN_NOTE_BYTES_MAX, TOKEN_PREFIX_BYTES_MAX, TOKEN_PREFIXES_MAX, TOKENS_MAX};

@@ -11,7 +11,7 @@ use crate::tasks::server_build::workspace::BuildFolder;
 use futures_util::future::BoxFuture;
 use regrow_agent::Agent;
 use regrow_api::AgentError;
-use regrow_control::features::app::Request;
+use regrow_app_planner::Request;
 use regrow_control::reconcile::{Command, Reconciler};
 use regrow_model::app::App;
 use regrow_model::database::AppDatabase;

@@ -1,8 +1,8 @@
 //! The findings of `regrow doctor` about apps.
 
 use regrow_agent::Agent;
+use regrow_app_planner::Deploy;
 use regrow_control::doctor::Finding;
-use regrow_control::features::app::Deploy;
 use regrow_model::{View, format};
 
 pub(crate) async fn findings(agent: Agent) -> Vec<Finding> {

@@ -4,7 +4,7 @@ use super::context::Context;
 use crate::wire::{Diff, Revision};
 use regrow_agent::agent::order;
 use regrow_api::AgentError;
-use regrow_control::features::app::{Deploy, DeployDetails, DeployError, variables};
+use regrow_app_planner::{Deploy, DeployDetails, DeployError, variables};
 use regrow_model::Name;
 use regrow_model::app::{App, Release};
 use regrow_node::clock::now;

@@ -1,12 +1,12 @@
 //! The orders that the leader gives to a node, and their results. They have secrets, so they have no `Debug`.
 
 use crate::error::OrderError;
-use regrow_control::features::data_backup::DataSource;
-use regrow_control::features::data_backup::method::{NeededImage, Preparation};
-use regrow_control::features::group::one_off::OneOff;
+use regrow_backup_planner::method::{NeededImage, Preparation};
 use regrow_model::backup::BackupContent;
 use regrow_model::data::{DataLocation, ExpectedData, Marker};
 use regrow_model::{InstanceId, Revision};
+use regrow_scheduler::data_slot::DataSource;
+use regrow_scheduler::group::one_off::OneOff;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -59,7 +59,7 @@ pub(crate) enum Operation {
         backup: String,
         contents: Contents,
         containers: Vec<OneOff>,
-        /// See [`regrow_control::features::data_backup::method::opener`].
+        /// See [`regrow_backup_planner::method::opener`].
         #[serde(default, skip_serializing_if = "Option::is_none")]
         opener: Option<Box<OneOff>>,
     },

@@ -1,7 +1,7 @@
 //! The requests of `regrow backup` that `control` does not define.
 
-use regrow_control::features::data_backup::Selection;
-use regrow_control::features::data_backup::restore::BackupChoice;
+use regrow_backup_planner::Selection;
+use regrow_scheduler::data_slot::BackupChoice;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

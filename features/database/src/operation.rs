@@ -1,10 +1,10 @@
 //! The operations that a database's manager carries out beside one of its instances, for `regrow db` and the web page.
 
-use regrow_control::features::database::DatabaseStatus;
-use regrow_control::features::group::one_off::Request;
+use regrow_database_planner::DatabaseStatus;
 use regrow_model::database::MANAGER_COMMAND;
 use regrow_model::sandbox::MANAGER_PROGRAM;
 use regrow_model::{InstanceId, Time};
+use regrow_scheduler::group::one_off::Request;
 
 pub use crate::decide::dump::SOURCE_VARIABLE;
 

@@ -7,7 +7,7 @@ use regrow_app::decide::Build;
 use regrow_app::decide::default_spec::Settings;
 use regrow_app::tasks::builder::{self, BuildError, CommitReader};
 use regrow_app::tasks::server_build;
-use regrow_control::features::app::{Deploy, ReleaseInputs};
+use regrow_app_planner::{Deploy, ReleaseInputs};
 use regrow_model::app::{CommitFile, CommitFiles, CommitId, CommitInfo};
 use std::path::Path;
 use std::sync::Arc;

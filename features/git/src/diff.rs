@@ -5,7 +5,7 @@ use crate::client::GitError;
 use regrow_agent::agent::order;
 use regrow_api::AgentError;
 use regrow_app::wire::{Diff, Revision};
-use regrow_control::features::app::{Deploy, DeployError};
+use regrow_app_planner::{Deploy, DeployError};
 use regrow_model::Name;
 use regrow_model::app::{CommitId, is_ref_name};
 use regrow_node::clock::now;

@@ -7,9 +7,9 @@ use regrow_agent::Agent;
 use regrow_sys::error::with_causes;
 
 use regrow_api::{AgentError, BoxFuture};
-use regrow_control::features::job::order::{self, OrderError, RunRequest};
-use regrow_control::features::job::schedule::next_after;
-use regrow_control::features::job::why::{Around, waits};
+use regrow_control::job::order::{self, OrderError, RunRequest};
+use regrow_control::job::schedule::next_after;
+use regrow_control::job::why::{Around, waits};
 use regrow_model::run::{Order, Run, State, Worker};
 use regrow_model::spec::Job;
 use regrow_model::{Name, RunId, View};

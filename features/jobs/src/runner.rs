@@ -3,7 +3,7 @@
 use crate::client::{Runs, app_variables};
 use regrow_agent::Agent;
 use regrow_agent::secrets::Secrets;
-use regrow_control::features::job::policy::End;
+use regrow_control::job::policy::End;
 use regrow_logs::tasks::LogArchive;
 use regrow_model::run::{Line, Run, RunEvent, RunResult, State, StepState, Task};
 use regrow_model::{Name, RunId};

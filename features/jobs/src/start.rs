@@ -8,9 +8,9 @@ use futures_util::FutureExt;
 use regrow_agent::config::jobs::JobSettings;
 use regrow_agent::{Feature, OWN_PROGRAM, Setup, Task};
 use regrow_client::exit::Failure;
-use regrow_control::features::instance;
 use regrow_logs::tasks::LogArchive;
 use regrow_queue::worker;
+use regrow_scheduler::instance;
 use std::sync::Arc;
 use std::time::Duration;
 

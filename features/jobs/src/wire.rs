@@ -1,7 +1,7 @@
 //! Requests and responses about jobs and runs.
 
 use bytes::Bytes;
-use regrow_control::features::job::order::RunRequest;
+use regrow_control::job::order::RunRequest;
 use regrow_model::run::{Run, State};
 use regrow_model::spec::Schedule;
 use regrow_model::{Name, RunId, Time};

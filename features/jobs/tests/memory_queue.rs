@@ -1,9 +1,9 @@
 //! A queue in memory that keeps runs, and has them go on as a test says.
 
 use regrow_api::{AgentError, BoxFuture};
-use regrow_control::features::job::OrderError;
-use regrow_control::features::job::order::{RunRequest, due, order};
-use regrow_control::features::job::schedule::next_after;
+use regrow_control::job::OrderError;
+use regrow_control::job::order::{RunRequest, due, order};
+use regrow_control::job::schedule::next_after;
 use regrow_jobs::api::Jobs;
 use regrow_jobs::wire::{LogPiece, RetryRequest, RunsQuery, ScheduleLine};
 use regrow_model::key::Record;

@@ -1,7 +1,7 @@
 //! Runs: how they end, what they leave, what they are given and what they tell.
 
 use base64::Engine;
-use regrow_control::features::job::policy::{End, Halt};
+use regrow_control::job::policy::{End, Halt};
 use regrow_jobs::client::Runs;
 use regrow_model::Name;
 use regrow_model::run::{HostOutcome, Line, Order, Run, RunEvent, State, StepState, Stream};

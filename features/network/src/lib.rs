@@ -16,8 +16,8 @@ mod preflight;
 mod tasks;
 
 use regrow_agent::{Agent, Feature, Task, source};
-use regrow_control::features::network::NodeRouting;
 use regrow_model::Digest;
+use regrow_scheduler::network::NodeRouting;
 use std::sync::Arc;
 use std::time::Duration;
 use tasks::probe::Probed;

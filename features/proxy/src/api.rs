@@ -12,10 +12,10 @@ use regrow_api::mount::{Api, Permission, not_found, usage};
 use regrow_api::openapi::JsonBody;
 use regrow_api::wire::Refusal;
 use regrow_control::access::{Access, Asked};
-use regrow_control::features::route::{self, Request, RouteStatus};
 use regrow_model::proxy::DnsName;
 use regrow_model::{Domain, Kind};
 use regrow_node::clock::now;
+use regrow_proxy_planner::{self as route, Request, RouteStatus};
 use std::sync::Arc;
 
 const PERMISSIONS: &[Permission] = &[

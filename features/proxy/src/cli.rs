@@ -6,7 +6,7 @@ use clap::{Args, Subcommand};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, plain, print, print_json, say};
 use regrow_client::target::Target;
-use regrow_control::features::route::{CertificateStatus, RouteStatus};
+use regrow_proxy_planner::{CertificateStatus, RouteStatus};
 use regrow_text::columns;
 
 /// Show domains and their certificates

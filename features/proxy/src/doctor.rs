@@ -5,9 +5,10 @@ use crate::client::reachability::DomainCheck;
 use crate::tasks::supervisor::thumbprint;
 use futures_util::future::join_all;
 use regrow_control::doctor::Finding;
-use regrow_control::features::route::{self, Issuers};
 use regrow_model::proxy::Issuer;
 use regrow_model::{Domain, View};
+use regrow_proxy_planner::{self as route, Issuers};
+use regrow_scheduler::proxies;
 use regrow_text::counted;
 use std::sync::Arc;
 use std::time::Duration;
@@ -42,7 +43,7 @@ pub(crate) async fn findings(proxy: Arc<Proxy>) -> Vec<Finding> {
 }
 
 async fn check(view: &View, issuers: &Issuers<'_>, domain: &Domain) -> Finding {
-    let (domain_check, acme) = (DomainCheck::of(view), route::settings(view).acme);
+    let (domain_check, acme) = (DomainCheck::of(view), proxies::settings(view).acme);
     let is_ordered =
         matches!(issuers[domain], Issuer::Acme(_)) && route::covering_wildcard(view, issuers, domain).is_none();
     let is_challenged = is_ordered && acme.check && !acme.dns.is_some_and(|hook| hook.all);

@@ -1,9 +1,9 @@
 //! The metrics of this node's proxy, and of the certificates.
 
 use crate::{Proxy, Series};
-use regrow_control::features::route::issuers;
 use regrow_control::metrics::MetricKind::{Counter, Gauge, Histogram};
 use regrow_control::metrics::Page;
+use regrow_proxy_planner::issuers;
 use std::sync::Arc;
 
 /// The default buckets of Prometheus' clients, and one for requests that nearly time out.

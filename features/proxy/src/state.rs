@@ -5,10 +5,10 @@ use crate::client::resolver::Resolver;
 use crate::decide::rotation::Rotation;
 use crate::decide::traffic::Recorder;
 use regrow_agent::Agent;
-use regrow_control::features::route::Request;
 use regrow_control::reconcile::Command;
 use regrow_model::proxy::ProxyState;
 use regrow_network::RoutingWatch;
+use regrow_proxy_planner::Request;
 use tokio::sync::{Mutex, Notify, watch};
 
 /// The proxy of a node.

@@ -14,9 +14,9 @@ use regrow_api::access::{Outcome, RequestContext, Target};
 use regrow_api::mount::{Api, Permission, name, usage};
 use regrow_api::wire::Refusal;
 use regrow_control::access::{Access, Asked};
-use regrow_control::features::group::one_off::{OneOff, OneOffError};
 use regrow_model::app::App;
 use regrow_model::{Kind, Name, Ref};
+use regrow_scheduler::group::one_off::{OneOff, OneOffError};
 use std::io;
 use tokio::sync::Semaphore;
 

@@ -3,9 +3,9 @@
 use bytes::{Buf, Bytes, BytesMut};
 use futures_util::stream::{self, BoxStream};
 use futures_util::{Stream, StreamExt};
-use regrow_control::features::group::one_off::Request;
 use regrow_model::Name;
 use regrow_model::terminal::{Control, TerminalSize};
+use regrow_scheduler::group::one_off::Request;
 use serde::{Deserialize, Serialize};
 use std::io;
 use std::time::Duration;

@@ -9,10 +9,10 @@ mod zone;
 use crate::config::dns::{AMPLIFICATION_MAX, DnsConfig};
 use hickory_proto::op::{Edns, Message, Query};
 use hickory_proto::rr::Name;
-use regrow_control::features::registry::Catalog;
 use regrow_model::key::Record;
 use regrow_model::registry::{Host, Id, RegisteredNode, Registration};
 use regrow_model::{Revision, View};
+use regrow_scheduler::registry::Catalog;
 use responder::{Reply, Responder, Transport};
 use std::sync::Arc;
 

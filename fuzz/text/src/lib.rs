@@ -24,16 +24,16 @@ mod decide {
     pub mod query;
 }
 
-use regrow_control::apply::{SizeLimit, resolve_within};
-use regrow_control::reconcile::Snapshot;
 use decide::line::Line;
 use decide::query::Query;
+use regrow_control::apply::{SizeLimit, resolve_within};
+use regrow_control::reconcile::Snapshot;
 use regrow_model::{Name, Time, View};
 use std::collections::BTreeMap;
 
 /// What the files of DNS expect of their crate.
 mod registrations {
-    pub type Catalogs = tokio::sync::watch::Receiver<std::sync::Arc<regrow_control::features::registry::Catalog>>;
+    pub type Catalogs = tokio::sync::watch::Receiver<std::sync::Arc<regrow_scheduler::registry::Catalog>>;
 }
 
 /// Plans a spec, as for a reader.
@@ -118,6 +118,6 @@ fn plan<const N: usize>(spec: &str, sources: [(&str, &str); N]) {
     }
     // A plan does not render a template whose keys have not been read.
     for name in view.templates.keys() {
-        drop(regrow_control::features::template::render(&view, &snapshot.node, name).map_err(|it| it.to_string()));
+        drop(regrow_control::template::render(&view, &snapshot.node, name).map_err(|it| it.to_string()));
     }
 }

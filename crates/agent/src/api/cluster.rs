@@ -16,16 +16,16 @@ use regrow_api::wire::{
     Applied, Bundle, EventsQuery, LogsQuery, Move, NodeOrder, Pause, Refusal, Replace, Replicate, Scale, UsageQuery,
 };
 use regrow_control::access::{Access, Asked};
-use regrow_control::apply::{Replication, Resolved, SizeLimit};
+use regrow_control::apply::{Replication, SizeLimit};
 use regrow_control::explain::Explanation;
-use regrow_control::features::canary;
-use regrow_control::features::secret;
 use regrow_control::reconcile::{Command, Restart};
 use regrow_control::status::hosts::ClusterHosts;
 use regrow_control::status::{Drained, ServiceStatus, Status};
 use regrow_model::desired::{NodeGoal, StoreMember};
 use regrow_model::event::Event;
 use regrow_model::{CauseId, InstanceId, Kind, Ref};
+use regrow_plan::Resolved;
+use regrow_scheduler::{canary, secret};
 use schemars::{Schema, SchemaGenerator, json_schema};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -334,7 +334,7 @@ async fn plan_members(State(agent): State<Agent>, body: JsonBody<Replicate>) -> 
 async fn replace_member(State(agent): State<Agent>, Path(node): Path<String>) -> Changed {
     let node = name(&node)?;
     let why = format!("the store's member on {node} is to be replaced");
-    let record = agent.inspect(move |it| regrow_control::features::store::retire(it.view(), &node)).await?;
+    let record = agent.inspect(move |it| regrow_scheduler::store::retire(it.view(), &node)).await?;
     let record = record.map_err(|why| regrow_api::AgentError::Refused(format!("the member is not replaced: {why}")))?;
     command(&agent, Command::StoreMembers { record: Some(Box::new(record)), why }).await
 }

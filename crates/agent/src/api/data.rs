@@ -13,10 +13,9 @@ use regrow_api::wire::DataList;
 use regrow_api::wire::Refusal;
 use regrow_client::connection::Client;
 use regrow_control::access::{Access, Asked};
-use regrow_control::features::data::Request;
-use regrow_control::features::data::listing;
 use regrow_control::reconcile::Command;
 use regrow_model::{Kind, Name};
+use regrow_scheduler::data::{Request, listing};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 

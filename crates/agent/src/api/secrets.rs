@@ -12,9 +12,9 @@ use regrow_api::openapi::JsonBody;
 use regrow_api::wire::Refusal;
 use regrow_api::wire::secrets::{RestoreSecret, Rotate, Rotated, SetSecret, SetSecrets};
 use regrow_control::access::Asked;
-use regrow_control::features::secret::{Request, SecretsStatus};
 use regrow_control::reconcile::Command;
 use regrow_model::{CauseId, Kind};
+use regrow_scheduler::secret::{Request, SecretsStatus};
 use std::sync::Arc;
 
 /// The handlers also ask for the right to each secret.

@@ -9,12 +9,12 @@ use crate::secrets::Secrets;
 use regrow_api::AgentError;
 use regrow_client::connection::{Client, escaped};
 use regrow_control::doctor::{self, Finding};
-use regrow_control::features::image::push_targets;
-use regrow_control::features::image::unused::{Resource, is_unused};
 use regrow_model::Name;
 use regrow_model::observed::{WorldError, WorldErrorKind};
 use regrow_model::spec::Registry;
 use regrow_node::{LocalImage, LocalNode, Login};
+use regrow_scheduler::image::push_targets;
+use regrow_scheduler::image::unused::{Resource, is_unused};
 use std::collections::BTreeSet;
 
 /// Answers requests about the Docker of any node.

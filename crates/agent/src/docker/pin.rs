@@ -7,10 +7,10 @@ use super::DockerApi;
 use crate::api::docker::{Addressee, FindImage, FoundImage};
 use futures_util::StreamExt;
 use regrow_api::AgentError;
-use regrow_control::apply::{self, Resolved};
 use regrow_model::Name;
 use regrow_model::image::{ImageName, is_id};
 use regrow_model::spec::Registry;
+use regrow_plan::Resolved;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -29,7 +29,7 @@ impl DockerApi {
                 continue;
             };
             let asked = (name.clone(), image.clone());
-            if self.agent.inspect(move |it| apply::pinned(it.view(), &asked.0, &asked.1).is_none()).await? {
+            if self.agent.inspect(move |it| regrow_plan::pinned(it.view(), &asked.0, &asked.1).is_none()).await? {
                 let registry = group.registry.as_ref().map(|registry| registry.in_folder(&resolved.root));
                 // The same `apply` can bring the login.
                 let of_spec = resolved.spec.registries.get(ImageName::of(image).host());

@@ -5,11 +5,11 @@ use super::{rotation, submit};
 use crate::Agent;
 use regrow_api::AgentError;
 use regrow_api::wire::secrets::{RestoreSecret, Rotate, Rotated, SetSecret, SetSecrets};
-use regrow_control::features::secret::{self, Request, SecretError, SecretsStatus};
 use regrow_encryption::Key;
 use regrow_model::limits::SECRET_BYTES_MAX;
 use regrow_model::secret::{Keyring, SealedValue};
 use regrow_model::{CauseId, Name};
+use regrow_scheduler::secret::{self, Request, SecretError, SecretsStatus};
 use regrow_text::Secret;
 use std::collections::BTreeMap;
 

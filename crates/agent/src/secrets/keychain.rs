@@ -1,12 +1,12 @@
 //! Opens secrets on this node. It has a copy of the sealed values, so it works while the store is down.
 
-use regrow_control::features::secret::{SecretError, encrypts_store};
 use regrow_encryption::{Key, MasterKeySource, MasterKeys, WrappedKey};
 use regrow_model::key::SECRETS;
 use regrow_model::secret::{Keyring, SealedValue, StoredSecret};
 use regrow_model::view::TableVersion;
 use regrow_model::{Entry, Name, Revision, View};
 use regrow_node::SecretReader;
+use regrow_scheduler::secret::{SecretError, encrypts_store};
 use regrow_store::{RangeRequest, Store};
 use regrow_text::Secret;
 use std::collections::BTreeMap;

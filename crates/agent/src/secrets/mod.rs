@@ -15,9 +15,9 @@ pub use reader::Secrets;
 
 use super::Agent;
 use regrow_api::AgentError;
-use regrow_control::features::secret::Request;
 use regrow_control::reconcile::Command;
 use regrow_model::{CauseId, View};
+use regrow_scheduler::secret::Request;
 use std::time::Duration;
 
 /// Time between two looks at the view, and the longest wait: a node's command for its master key may take 20 s.

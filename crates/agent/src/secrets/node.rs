@@ -6,9 +6,9 @@ use super::{Keychain, submit};
 use crate::Agent;
 use crate::background::{Task, Ticker};
 use crate::store_location::HostedStore;
-use regrow_control::features::secret::Request;
 use regrow_encryption::{EncryptedDisk, MasterKeySource};
 use regrow_model::secret::{Keyring, NodeKeys};
+use regrow_scheduler::secret::Request;
 use std::io;
 use std::time::{Duration, Instant};
 

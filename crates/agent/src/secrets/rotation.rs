@@ -11,9 +11,9 @@ use crate::Agent;
 use crate::agent::order;
 use regrow_api::AgentError;
 use regrow_api::wire::secrets::{Rotate, Rotated};
-use regrow_control::features::secret::{Request, SecretError, rotation};
 use regrow_encryption::Key;
 use regrow_model::secret::Keyring;
+use regrow_scheduler::secret::{Request, SecretError, rotation};
 
 pub(super) async fn rotate(agent: &Agent, Rotate { data_key, dry_run }: Rotate) -> Result<Rotated, AgentError> {
     agent.check_store()?;
@@ -25,10 +25,11 @@ pub(super) async fn rotate(agent: &Agent, Rotate { data_key, dry_run }: Rotate) 
     if agent.shares_keys {
         // The others are fetching the key. The check below names a node that has not.
         let master = to.clone();
-        let _ = wait_while(agent, move |view| rotation::check(view, &master).err()).await;
+        let _ = wait_while(agent, move |view| rotation::check(view, &master).err().map(|why| why.to_string())).await;
     }
     let master = to.clone();
-    let absent = agent.inspect(move |it| rotation::check(it.view(), &master)).await?.map_err(AgentError::Refused)?;
+    let absent = agent.inspect(move |it| rotation::check(it.view(), &master)).await?;
+    let absent = absent.map_err(|refusal| AgentError::Refused(refusal.to_string()))?;
     if !dry_run {
         if from != to || data_key {
             submit(agent, Request::Rotate { old, new }).await?;

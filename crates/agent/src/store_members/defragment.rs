@@ -3,10 +3,10 @@
 use crate::Agent;
 use crate::background::{Task, Ticker};
 use regrow_client::credentials::{Access, Endpoints};
-use regrow_control::features::condition::has_full_disk;
-use regrow_control::features::store::is_fragmented;
 use regrow_control::reconcile::Reconciler;
 use regrow_model::desired::StoreMember;
+use regrow_scheduler::condition::has_full_disk;
+use regrow_scheduler::store::is_fragmented;
 use std::time::Duration;
 
 /// A member does not answer while it is defragmented, so at most one is in this time.

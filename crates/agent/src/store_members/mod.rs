@@ -2,7 +2,7 @@
 //!
 //! **Flow.** The record `desired/store-members` says which nodes have a member. [`process`] runs the one of this node, and
 //! starts it before the agent asks for its store, so that a cluster whose machines were all off comes back. [`replace`] is
-//! the leader's part: it replaces members by the steps of [`regrow_control::features::store`]. [`space`] ends the alarm of a
+//! the leader's part: it replaces members by the steps of [`regrow_scheduler::store`]. [`space`] ends the alarm of a
 //! full store.
 //!
 //! **Guarantees.** A member goes on while its agent is restarted, as instances do. It stops only when the record gives its

@@ -6,10 +6,10 @@ use regrow_model::Name;
 use regrow_model::desired::NodeGoal;
 
 use regrow_client::credentials::{Access, Endpoints};
-use regrow_control::features::store::{Listed, Step, next, restored};
 use regrow_control::reconcile::Command;
 use regrow_model::desired::StoreMembers;
 use regrow_node::clock::now;
+use regrow_scheduler::store::{Listed, Step, next, restored};
 use regrow_store::relocate::{Mover, PLACE, StoreAddress, Switch};
 use regrow_store::{RangeRequest, Remote, Store};
 use std::collections::BTreeSet;

@@ -39,7 +39,8 @@ impl Workers {
             let transaction = workers::admit(it.view(), it.node(), (&worker, record), listener, is_first, now())?;
             Ok((transaction, workers::lease(it.view())))
         });
-        let (transaction, length) = admit.await.map_err(CallError::unavailable)?.map_err(CallError::Denied)?;
+        let admitted: Result<_, workers::AdmissionError> = admit.await.map_err(CallError::unavailable)?;
+        let (transaction, length) = admitted.map_err(|refusal| CallError::Denied(refusal.to_string()))?;
 
         let holder = Holder { node: hello.node.to_string(), agent: hello.agent.clone(), lock: hello.lock.clone() };
         let lease = match claims.kvs.first() {

@@ -1,10 +1,10 @@
 //! Seals the secrets in a feed for the worker's own key. Workers have neither the master key nor the data keys.
 
 use crate::Agent;
-use regrow_control::reconcile::StoreChange;
 use regrow_model::Key;
 use regrow_model::key::Record;
 use regrow_model::proxy::key_label;
+use regrow_plan::StoreChange;
 
 /// Returns why a value could not be opened. That one stays as it is, and fails only what uses it.
 pub(super) async fn reseal(agent: &Agent, key: &regrow_encryption::Key, changes: &mut [StoreChange]) -> Option<String> {

@@ -4,8 +4,8 @@
 //! the store's answer is lost, they go with the next message, which is at the latest the answer to a heartbeat.
 
 use crate::uplink::wire::{CallError, ToWorker};
-use regrow_control::reconcile::StoreChange;
 use regrow_model::Revision;
+use regrow_plan::StoreChange;
 use regrow_sys::lock;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};

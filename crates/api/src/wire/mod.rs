@@ -5,10 +5,11 @@ pub mod secrets;
 
 use crate::answer::OutputOf;
 use axum::http::StatusCode;
-use regrow_control::apply::{self, Difference, ResolveErrors, Resolved};
-use regrow_control::features::data::listing::DataStatus;
+use regrow_control::apply::{self, ResolveErrors};
 use regrow_model::access::Grant;
 use regrow_model::{CauseId, Held, Name, Plan, Revision, Time};
+use regrow_plan::{Difference, Resolved};
+use regrow_scheduler::data::listing::DataStatus;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

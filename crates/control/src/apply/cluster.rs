@@ -1,16 +1,9 @@
 //! The cluster's own record.
 
-use super::applied::Applied;
-use super::difference::Difference;
-use super::resolved::Resolved;
 use regrow_model::key::Record;
 use regrow_model::spec::NodeNetwork;
-use regrow_model::{CauseId, Kind, Name, Ref, Time, View, desired};
-
-pub(crate) fn cluster_ref(view: &View) -> Ref {
-    let fallback = || Name::new("cluster").expect("a name");
-    Ref { kind: Kind::Cluster, name: view.cluster.as_ref().map_or_else(fallback, |cluster| cluster.name.clone()) }
-}
+use regrow_model::{CauseId, Kind, Ref, Time, View, desired};
+use regrow_plan::{Applied, Difference, Resolved};
 
 /// `network`: that of the spec, with the cluster's default filled in.
 pub(super) fn apply(

@@ -1,45 +1,40 @@
-//! What users ask for, turned into records: apply, scale, replace, restart, pause, resume, halt.
+//! What users ask for, turned into records: apply, restart, pause, resume, halt.
 //!
 //! Each is a function of the view and the request; it returns the writes and events of one transaction, or a refusal that
 //! changes nothing.
 
-pub(crate) mod applied;
-pub(crate) mod cluster;
-mod define;
-pub(crate) mod difference;
+mod cluster;
 mod error;
-pub(crate) mod node;
+mod move_instance;
 mod order;
 mod ports;
 mod protection;
 mod resolve;
-pub(crate) mod resolved;
 mod store;
 #[cfg(test)]
 mod tests;
 mod unknown;
 mod user;
 
-pub use applied::Applied;
-pub use define::pinned;
-pub use difference::{Difference, Verb};
 pub use error::OrderError;
-pub use node::{move_instance, node_goal};
-pub use order::{halt, pause, replace, restart, resume, scale};
-pub use protection::{DroppedProtections, Protection};
-pub use resolved::Resolved;
+pub use move_instance::move_instance;
+pub use order::{halt, pause, restart, resume};
+pub use protection::DroppedProtections;
 
 pub use resolve::{ResolveErrors, SizeLimit, resolve, resolve_within, with_sources};
 pub use store::{Replication, change_members, end_replication, members, replicate};
 pub(crate) use unknown::understood;
 
-use crate::features::{app, data, network, route, secret};
+use regrow_app_planner as app;
 use regrow_model::app::{owner, stays};
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::format::{self, UnfinishedUpgrade};
 use regrow_model::key::{Change, Record};
 use regrow_model::process::UNPRIVILEGED_USER;
 use regrow_model::{CauseId, Definition, Key, Kind, Recorded, Ref, Time, View};
+use regrow_plan::{Applied, Difference, Resolved};
+use regrow_proxy_planner as route;
+use regrow_scheduler::{data, network, secret};
 
 /// Refuses a spec of another cluster than the one that is there, unless it was said that it may take its place: what the
 /// other spec does not name would be removed, and that is everything. The same goes for the spec of an app.
@@ -95,7 +90,7 @@ pub(crate) fn keeps_data(view: &View, resolved: &Resolved, applied: &Applied) ->
     if resolved.orphan_data || replaces_cluster {
         return Ok(());
     }
-    Ok(data::Unconfirmed::check(&applied.differences).map_err(data::DataError::Unconfirmed)?)
+    Ok(regrow_plan::Unconfirmed::check(&applied.differences).map_err(data::DataError::Unconfirmed)?)
 }
 
 /// Makes the desired half of the store say what the spec says. What neither the spec nor one of its deploys has is removed.
@@ -113,7 +108,7 @@ pub fn apply(view: &View, resolved: &Resolved, cause: &CauseId, now: Time) -> Ap
             }
             _ => {}
         }
-        define::keep_folder(view, &object.name, definition);
+        regrow_plan::keep_folder(view, &object.name, definition);
         applied.define(view, object, definition, cause, now);
     }
     let is_deployed = |object: &Ref| owner(view, object).is_some_and(|it| stays(view, &resolved.spec, it));

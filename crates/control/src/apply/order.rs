@@ -1,75 +1,11 @@
-//! Orders that change a few records: scale, replace, restart, pause, resume, halt.
+//! Orders that change a few records: restart, pause, resume, halt.
 
-use super::cluster::cluster_ref;
 use super::error::OrderError;
-use crate::features::machines;
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
-use regrow_model::{CauseId, Digest, InstanceId, Key, Kind, Name, Recorded, Ref, Time, View, desired, limits};
+use regrow_model::{CauseId, Digest, InstanceId, Key, Recorded, Ref, Time, View, desired};
+use regrow_plan::cluster_ref;
 use std::time::Duration;
-
-fn group<'a>(view: &'a View, name: &Name) -> Result<&'a desired::Group, OrderError> {
-    view.groups.get(name).map(|entry| &**entry).ok_or_else(|| OrderError::NoGroup {
-        name: name.to_string(),
-        groups: view.groups.keys().chain(view.machine_groups.keys()).map(Name::to_string).collect(),
-    })
-}
-
-/// Sets a group's size. It stays so until the spec is applied again.
-pub fn scale(view: &View, name: &Name, size: u32, cause: &CauseId) -> Result<Recorded, OrderError> {
-    if let Some(old) = view.machine_groups.get(name) {
-        return Ok(machines::scale(name, old, size, cause)?);
-    }
-    let old = group(view, name)?;
-    if size > limits::GROUP_SIZE_MAX {
-        return Err(OrderError::Size { size });
-    }
-    if old.spec.once {
-        return Err(OrderError::Once(name.clone()));
-    }
-    if old.spec.placement.per_node.is_some() {
-        return Err(OrderError::PerNode { group: name.clone() });
-    }
-    if let Some(floor) = old.spec.min_healthy.filter(|floor| *floor > size) {
-        return Err(OrderError::Floor { group: name.clone(), floor, size });
-    }
-    // One for each node that the group may use.
-    let most = if old.spec.placement.is_default() { 1 } else { view.nodes.len().max(1) };
-    if let Some(port) = old.spec.node_ports().fixed().filter(|_| size as usize > most) {
-        return Err(OrderError::FixedPort { group: name.clone(), port, size });
-    }
-    if old.spec.size == size {
-        return Ok(Recorded::default());
-    }
-    let message = format!("scaled from {} to {size}", old.spec.size);
-    let mut new = old.clone();
-    new.spec.size = size;
-    new.cause = cause.clone();
-    Ok(Recorded {
-        changes: vec![Change::Put(Record::DesiredGroup(name.clone(), Box::new(new)))],
-        events: vec![Draft::new(EventKind::Scaled, Ref::new(Kind::Group, name), message, cause)],
-    })
-}
-
-/// Rolls out a new version of an unchanged group: every instance is replaced, with health gates and roll-back.
-///
-/// `pinned`: what the image means now, if that was looked up.
-pub fn replace(view: &View, name: &Name, pinned: Option<&str>, cause: &CauseId) -> Result<Recorded, OrderError> {
-    if let Some(old) = view.machine_groups.get(name) {
-        return Ok(machines::replace(name, old, cause));
-    }
-    let mut new = group(view, name)?.clone();
-    if let Some(pinned) = pinned {
-        new.pinned = Some(pinned.to_owned());
-    }
-    new.replace += 1;
-    new.cause = cause.clone();
-    let message = "rolling replacement of every instance requested";
-    Ok(Recorded {
-        changes: vec![Change::Put(Record::DesiredGroup(name.clone(), Box::new(new)))],
-        events: vec![Draft::new(EventKind::ReplaceAsked, Ref::new(Kind::Group, name), message, cause)],
-    })
-}
 
 /// Gives these instances a next life of the same version, under the group's rules of change: an assignment of no
 /// version is what the group planner replaces.

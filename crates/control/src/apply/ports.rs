@@ -1,11 +1,11 @@
 //! The ports of the groups in the cluster's spec: closed to strangers, unless the spec says `public: true`.
 
 use super::error::OrderError;
-use super::resolved::Resolved;
-use crate::features::network;
 use regrow_model::desired::Assignment;
 use regrow_model::spec::Group;
 use regrow_model::{Name, View, format};
+use regrow_plan::Resolved;
+use regrow_scheduler::network;
 
 /// Refuses to close a fixed port that is open, unless the spec says so. Visitors may depend on it.
 pub(super) fn check(view: &View, resolved: &Resolved) -> Result<(), OrderError> {
@@ -50,9 +50,9 @@ fn may_have_visitors(assignment: &Assignment) -> bool {
 mod tests {
     use super::*;
     use crate::apply::tests::resolved;
-    use crate::world::{World, name};
     use regrow_model::key::Record;
     use regrow_model::observed::Node;
+    use regrow_scheduler::world::{World, name};
     use serde_json::{Value, json};
 
     /// The group `door` runs on a node at `address`.

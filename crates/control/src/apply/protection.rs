@@ -2,29 +2,8 @@
 
 use regrow_model::desired::Cluster;
 use regrow_model::spec::{Encrypt, Spec};
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use regrow_plan::Protection;
 use std::fmt;
-
-/// A setting of the cluster whose end nobody would notice until it is needed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum Protection {
-    /// `backups.to`.
-    OffSiteBackups,
-    /// All targets of `notify`.
-    Notifications,
-    /// `access.ldap`.
-    LdapLogins,
-    /// `access.oidc`.
-    OidcLogins,
-    /// All targets of `logs`.
-    LogShipping,
-    /// `store.backup`.
-    StoreBackups,
-    /// `store.encrypt: all`.
-    StoreEncryption,
-}
 
 /// The protections that a spec would end.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -46,20 +25,6 @@ pub(super) fn dropped(cluster: &Cluster, spec: &Spec) -> Vec<Protection> {
     all.into_iter().filter(|(_, had, has)| *had && !*has).map(|(protection, ..)| protection).collect()
 }
 
-impl fmt::Display for Protection {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Protection::OffSiteBackups => "the off-site backups (`backups.to`)",
-            Protection::Notifications => "all notifications (`notify`)",
-            Protection::LdapLogins => "the logins by LDAP (`access.ldap`)",
-            Protection::OidcLogins => "the logins by OpenID Connect (`access.oidc`)",
-            Protection::LogShipping => "the shipping of logs (`logs`)",
-            Protection::StoreBackups => "the backups of the store (`store.backup`)",
-            Protection::StoreEncryption => "the encryption of the whole store (`store.encrypt`)",
-        })
-    }
-}
-
 impl fmt::Display for DroppedProtections {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let names = Vec::from_iter(self.0.iter().map(Protection::to_string)).join(", ");
@@ -73,10 +38,11 @@ impl fmt::Display for DroppedProtections {
 
 #[cfg(test)]
 mod tests {
+    use crate::apply::OrderError;
     use crate::apply::tests::resolved;
-    use crate::apply::{OrderError, Resolved};
     use crate::reconcile::Command;
-    use crate::world::World;
+    use regrow_plan::Resolved;
+    use regrow_scheduler::world::World;
 
     #[test]
     fn a_protection_ends_only_with_a_confirmation() {

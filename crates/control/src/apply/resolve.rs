@@ -1,9 +1,9 @@
 //! From texts to a spec that can be applied: everything that can be wrong is found before anything changes.
 
-use super::resolved::Resolved;
-use crate::features::template;
+use crate::template;
 use regrow_model::desired::Source;
 use regrow_model::{Name, limits, spec};
+use regrow_plan::Resolved;
 use regrow_spec::{Diagnostic, SourceFile};
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -118,17 +118,7 @@ pub fn with_sources(
         }
     }
     if errors == ResolveErrors::default() {
-        Ok(Resolved {
-            spec,
-            root: root.to_owned(),
-            real_root: None,
-            replace_cluster: None,
-            orphan_data: false,
-            drop_protection: false,
-            shows_no_plan: false,
-            sources: texts,
-            images: BTreeMap::new(),
-        })
+        Ok(Resolved { sources: texts, ..Resolved::new(spec, root) })
     } else {
         Err(errors)
     }

@@ -1,12 +1,12 @@
 //! The order to run the store's members on nodes of the cluster.
 
-use super::cluster::cluster_ref;
 use super::error::OrderError;
-use crate::features::store;
 use regrow_model::desired::{StoreMember, StoreMembers};
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
 use regrow_model::{CauseId, Key, Name, Recorded, View};
+use regrow_plan::cluster_ref;
+use regrow_scheduler::store;
 
 /// What is asked for.
 #[derive(Clone, Debug, PartialEq, Eq)]

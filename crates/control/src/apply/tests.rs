@@ -1,10 +1,12 @@
 //! What a request changes, told by its differences and the keys that it writes; and what is refused.
 
 use super::*;
-use crate::world::name;
 use regrow_model::desired::NodeGoal;
 use regrow_model::key::{Change, Record};
 use regrow_model::{InstanceId, Recorded, Revision, desired, observed};
+use regrow_scheduler::node_goal::{NodeError, node_goal};
+use regrow_scheduler::resize::{replace, scale};
+use regrow_scheduler::world::name;
 use std::assert_matches;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -86,7 +88,7 @@ fn the_node_of_a_lost_store_can_be_removed() {
     view.put(Record::Node(name("n2"), Box::new(hosts(2))), Revision(9));
     let stop = |node: &str| node_goal(&view, &name(node), Some(NodeGoal::Stop), None, &cause(), Time(3));
     assert!(stop("n1").is_ok());
-    assert_matches!(stop("n2"), Err(OrderError::HostsStore { .. }));
+    assert_matches!(stop("n2"), Err(NodeError::HostsStore { .. }));
 }
 
 /// An update names the fields; what left the spec is removed; another source is another template.
@@ -146,7 +148,9 @@ fn scaling_keeps_the_version_and_replacing_does_not() {
 #[test]
 fn orders_that_make_no_sense_are_refused() {
     let view = applied(View::default(), &SPEC.replace("size: 3,", "size: 3, min_healthy: 2,"));
-    let refused = |result: Result<Recorded, OrderError>| result.expect_err("refused").to_string();
+    fn refused(result: Result<Recorded, impl std::error::Error>) -> String {
+        result.expect_err("refused").to_string()
+    }
     let at = |group: &str, size| scale(&view, &name(group), size, &cause());
     assert!(refused(at("wob", 1)).contains("there is no group `wob`: there are db, web"));
     assert!(refused(at("web", 1)).contains("min_healthy = 2"));

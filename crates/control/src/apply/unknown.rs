@@ -1,10 +1,9 @@
 //! Commands and records that this agent does not understand. A spec replaces them; every other command is refused.
 
-use super::applied::Applied;
-use super::difference::{Difference, Verb};
 use super::error::OrderError;
 use regrow_model::key::Record;
 use regrow_model::{Key, Kind, Recorded, Ref, View};
+use regrow_plan::{Applied, Difference, Verb};
 
 /// Refuses to write such a record, because what is not understood in it would be lost.
 pub(crate) fn understood(view: &View, recorded: &Recorded) -> Result<(), OrderError> {

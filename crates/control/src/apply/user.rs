@@ -1,10 +1,10 @@
 //! The user of the groups and scripts in the cluster's spec: an unprivileged one, unless the spec names another.
 
 use super::error::OrderError;
-use super::resolved::Resolved;
 use regrow_model::process::UNPRIVILEGED_USER;
 use regrow_model::spec::{Group, Provider, ScriptFolder};
 use regrow_model::{Name, View, desired};
+use regrow_plan::Resolved;
 
 /// Refuses to give a group with data another user, unless the spec names that user.
 pub(super) fn check(view: &View, resolved: &Resolved) -> Result<(), OrderError> {
@@ -57,7 +57,7 @@ mod tests {
 
     #[test]
     fn the_data_of_root_changes_its_user_only_by_name() {
-        let mut world = crate::world::World::new();
+        let mut world = regrow_scheduler::world::World::new();
         world.group("db", serde_json::json!({"data": ["rows"]}));
         let with =
             |key: &str| resolved(&format!("{{cluster: shop, groups: {{db: {{{key} command: [a], data: [rows]}}}}}}"));
@@ -68,7 +68,7 @@ mod tests {
 
     #[test]
     fn the_default_user_does_not_repeat_a_group_that_runs_once() {
-        let mut world = crate::world::World::new();
+        let mut world = regrow_scheduler::world::World::new();
         world.group("seed", serde_json::json!({"once": true, "service": null, "size": 1, "command": ["a"]}));
         for (command, expected) in [("a", None), ("b", Some(UNPRIVILEGED_USER))] {
             let resolved =

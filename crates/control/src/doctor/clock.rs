@@ -73,6 +73,6 @@ pub fn synchronisation(is_synchronised: Reading<bool>) -> Finding {
     match is_synchronised {
         Ok(true) => Finding::ok("the clock is synchronised with a time server"),
         Ok(false) => Finding::note("the clock is not synchronised with a time server").with_fix(FIX),
-        Err(why) => Finding::unreadable("time synchronisation", &why),
+        Err(why) => Finding::unreadable("time synchronisation", why),
     }
 }

@@ -44,7 +44,7 @@ pub fn judge(log: Option<AuditLog>, data_folder: &str, now: Time) -> Vec<Finding
     };
     let records = match records {
         Ok(records) => records,
-        Err(why) => return vec![Finding::unreadable(&format!("denials by {name}"), &why)],
+        Err(why) => return vec![Finding::unreadable(&format!("denials by {name}"), why)],
     };
     let mut programs = BTreeMap::new();
     for record in records.lines().filter(|record| is_denial(module, record) && is_recent(record, now)) {

@@ -1,9 +1,9 @@
 //! The Docker of a node.
 
 use super::finding::{Finding, Severity};
-use crate::features::image::unused::{Resource, ResourceKind, is_unused};
 use regrow_model::observed::{WorldError, WorldErrorKind};
 use regrow_model::{InstanceId, Name, View, Workload};
+use regrow_scheduler::image::unused::{Resource, ResourceKind, is_unused};
 use std::collections::BTreeSet;
 
 /// Less room than this on Docker's disk is a problem: many images are larger.

@@ -2,9 +2,44 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::fmt::Display;
 
 /// A fact, or why it could not be read.
-pub type Reading<T> = Result<T, String>;
+pub type Reading<T> = Result<T, Unreadable>;
+
+/// Why a fact about a machine could not be read.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Unreadable {
+    /// In the words of the system or of a program.
+    #[error("{0}")]
+    Failed(String),
+    /// After this many seconds.
+    #[error("no answer within {0} s")]
+    Timeout(u64),
+    /// With the file or the program that was asked.
+    #[error("{0}: {1}")]
+    At(String, Box<Unreadable>),
+    /// A file of the kernel lacks a field.
+    #[error("{file} has no {field}")]
+    NoField {
+        /// Its path.
+        file: &'static str,
+        /// The field's name.
+        field: String,
+    },
+}
+
+impl Unreadable {
+    /// From an error of the system.
+    pub fn failed(error: impl Display) -> Unreadable {
+        Unreadable::Failed(error.to_string())
+    }
+
+    /// Names the file or the program that was asked.
+    pub fn at(self, source: &str) -> Unreadable {
+        Unreadable::At(source.to_owned(), Box::new(self))
+    }
+}
 
 /// The result of one check.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -51,7 +86,7 @@ impl Finding {
         Finding { fix: Some(fix.into()), ..self }
     }
 
-    pub(crate) fn unreadable(subject: &str, why: &str) -> Finding {
+    pub(crate) fn unreadable(subject: &str, why: impl Display) -> Finding {
         Finding::note(format!("cannot check {subject}: {why}"))
     }
 }

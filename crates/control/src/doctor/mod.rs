@@ -18,4 +18,4 @@ mod tests;
 
 pub use docker::{DockerFacts, docker};
 
-pub use finding::{Finding, Reading, Severity};
+pub use finding::{Finding, Reading, Severity, Unreadable};

@@ -1,9 +1,9 @@
 //! A node's part in the cluster: the room for its instances, its starts, its certificate, and whether it alone has the store.
 
 use super::finding::Finding;
-use crate::features::condition;
-use crate::features::group::room::{Booked, Bookings};
 use regrow_model::{Name, Time, View};
+use regrow_scheduler::condition;
+use regrow_scheduler::group::room::{Booked, Bookings};
 
 /// The problems that a node has already reported to the cluster.
 pub fn reported(view: &View, node: &Name, now: Time) -> Vec<Finding> {

@@ -70,7 +70,7 @@ impl Capacity {
 pub fn open_files(files: Reading<OpenFiles>) -> Finding {
     let OpenFiles { pid, agent, system } = match files {
         Ok(files) => files,
-        Err(why) => return Finding::unreadable("open files", &why),
+        Err(why) => return Finding::unreadable("open files", why),
     };
     if let Some(system) = system.filter(|system| system.is_low()) {
         return Finding::problem(format!("the machine has {} of at most {} files open", system.used(), system.total))
@@ -92,7 +92,7 @@ pub fn open_files(files: Reading<OpenFiles>) -> Finding {
 pub fn disk(folder: &str, disk: Reading<Disk>) -> Finding {
     let Disk { bytes, inodes, is_read_only } = match disk {
         Ok(disk) => disk,
-        Err(why) => return Finding::unreadable(&format!("the disk of {folder}"), &why),
+        Err(why) => return Finding::unreadable(&format!("the disk of {folder}"), why),
     };
     let mount = format!("$(stat -c %m '{folder}')");
     let text = format!("{} of {} are free in {folder}", size(bytes.free), size(bytes.total));
@@ -142,7 +142,7 @@ pub fn data_disk_problem(disk: Disk, was_short: bool) -> Option<&'static str> {
 pub fn memory(bytes: Reading<Capacity>) -> Finding {
     let bytes = match bytes {
         Ok(bytes) => bytes,
-        Err(why) => return Finding::unreadable("memory", &why),
+        Err(why) => return Finding::unreadable("memory", why),
     };
     let text = format!("{} of {} of memory are available", size(bytes.free), size(bytes.total));
     let fix = "add memory, or stop what uses most: ps -eo pid,rss,comm --sort=-rss | head";

@@ -1,6 +1,5 @@
 //! Tables of facts and their findings.
 
-use super::Finding;
 use super::Severity::{self, Note, Problem};
 use super::clock::{self, Offset};
 use super::denials::{self, AuditLog, SecurityModule};
@@ -8,6 +7,7 @@ use super::links::{self, Link, Mtu, Tcp, Udp};
 use super::names::{self, Lookup, NameSource};
 use super::peers::{self, Peer, SAMPLE_SIZE, Service};
 use super::resources::{self, Capacity, Disk, OpenFiles};
+use super::{Finding, Unreadable};
 use regrow_model::Time;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
@@ -77,8 +77,8 @@ fn only_names_that_the_agent_needs_are_problems() {
     for (source, addresses, severity, text) in [
         (NameSource::Node(IP), Ok(vec![IP]), Severity::Ok, "1 name"),
         (NameSource::Node(IP), Ok(vec![Ipv4Addr::LOCALHOST.into()]), Note, "b resolves to 127.0.0.1"),
-        (NameSource::Node(IP), Err("unknown".into()), Note, "do not resolve: b"),
-        (NameSource::Flag("--store"), Err("unknown".into()), Problem, "b, which is in --store"),
+        (NameSource::Node(IP), Err(Unreadable::failed("unknown")), Note, "do not resolve: b"),
+        (NameSource::Flag("--store"), Err(Unreadable::failed("unknown")), Problem, "b, which is in --store"),
     ] {
         check(&names::judge(&[Lookup { name: "b".into(), source, addresses }]), severity, text);
     }
@@ -103,7 +103,7 @@ fn only_exhausted_resources_are_problems() {
         (disk(50 << 30, left(0, 0), true), Problem, "read-only"),
         (resources::memory(Ok(left(1 << 30, 16 << 30))), Note, "only 1.0 GiB"),
         (resources::memory(Ok(left(1 << 20, 16 << 30))), Problem, "only 1.0 MiB"),
-        (resources::memory(Err("no /proc".into())), Note, "cannot check memory"),
+        (resources::memory(Err(Unreadable::failed("no /proc"))), Note, "cannot check memory"),
         (clock::synchronisation(Ok(false)), Note, "not synchronised"),
     ] {
         check(&[finding], severity, text);
@@ -126,7 +126,7 @@ fn recent_enforced_denials_are_reported() {
         (SeLinux, Ok(avc.replace("9000", "1000")), Severity::Ok, "no denial"),
         (AppArmor, Ok(profile.to_owned()), Note, "open /etc/a"),
         (AppArmor, Ok(profile.replace("/etc", "/data")), Problem, "denied named"),
-        (AppArmor, Err("not permitted".into()), Note, "cannot check denials by AppArmor"),
+        (AppArmor, Err(Unreadable::failed("not permitted")), Note, "cannot check denials by AppArmor"),
     ] {
         check(&denials::judge(Some(AuditLog { module, records }), "/data", Time(10_000_000)), severity, text);
     }

@@ -1,8 +1,8 @@
 //! What the records say of groups of machines and of address pools: a summary, and lines with details.
 
 use super::text::ago;
-use crate::features::machines::{MachineGroupStatus, MachineStatus};
-use crate::features::pool::{AddressStatus, PoolStatus};
+use regrow_ec2_planner::machines::{MachineGroupStatus, MachineStatus};
+use regrow_ec2_planner::pool::{AddressStatus, PoolStatus};
 use regrow_model::{Name, Time, View};
 
 pub(super) fn machines(view: &View, name: &Name, now: Time) -> Option<(String, Vec<String>)> {

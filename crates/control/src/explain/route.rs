@@ -1,8 +1,8 @@
 //! The explanation of a route.
 
 use super::text::ago;
-use crate::features::route::{RouteState, dns, proxies, statuses};
 use regrow_model::{Name, Time, View};
+use regrow_proxy_planner::{RouteState, dns, proxies, statuses};
 
 /// The summary, and the lines below it.
 pub(super) fn of(view: &View, name: &Name, now: Time) -> Option<(String, Vec<String>)> {

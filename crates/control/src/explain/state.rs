@@ -2,16 +2,20 @@
 
 use super::cloud;
 use super::text::ago;
-use crate::features::app::Deploy;
-use crate::features::member::{OTHER_STORE, on_other_store};
-use crate::features::{Member, Roster, backup, condition, data_backup, ending, image};
+use crate::backup;
 use crate::status::RegisteredStatus;
+use regrow_app_planner::Deploy;
+use regrow_backup_planner as data_backup;
 use regrow_model::app::{Source, owner};
 use regrow_model::desired::{Goal, NodeGoal};
 use regrow_model::observed::{EndpointState, Phase};
 use regrow_model::primary::PrimaryState;
 use regrow_model::registry::Health;
 use regrow_model::{CauseId, InstanceId, Kind, Name, Ref, Standing, Time, View, desired, observed};
+use regrow_scheduler::exit::ending;
+use regrow_scheduler::member::{OTHER_STORE, on_other_store};
+use regrow_scheduler::roster::{Member, Roster};
+use regrow_scheduler::{condition, image};
 
 /// What is known of an object.
 pub(super) struct State {
@@ -67,7 +71,7 @@ fn deploy(deploy: Deploy<'_>, now: Time) -> State {
 
 fn secret(view: &View, name: &Name, now: Time) -> Option<State> {
     let secret = view.secrets.get(name)?;
-    let users = crate::features::secret::users(view).remove(name).into_iter().flatten();
+    let users = regrow_scheduler::secret::users(view).remove(name).into_iter().flatten();
     let summary = format!("version {}, set {} ago", secret.newest(), ago(secret.at, now));
     let lines =
         users.map(|user| format!("used by {user}")).chain([format!("versions kept: {}", secret.versions.len())]);
@@ -86,7 +90,7 @@ fn job(view: &View, name: &Name) -> Option<State> {
 fn schedule(view: &View, name: &Name, now: Time) -> Option<State> {
     let schedule = view.schedules.get(name)?;
     let job = Ref::new(Kind::Job, &schedule.spec.job);
-    let summary = match crate::features::job::schedule::next_after(&schedule.spec, now) {
+    let summary = match crate::job::schedule::next_after(&schedule.spec, now) {
         _ if schedule.spec.paused => format!("paused: does not start {job}"),
         Some(next) => format!("starts {job} again in {}", ago(now, next)),
         None => format!("never starts {job} again"),
@@ -260,7 +264,7 @@ fn group(view: &View, name: &Name, now: Time) -> Option<State> {
             summary = format!("{summary}, {changing}");
             lines.push(changing);
         }
-        lines.extend(crate::features::canary::CanaryStatus::of(view, name, now).map(|canary| canary.summary));
+        lines.extend(regrow_scheduler::canary::CanaryStatus::of(view, name, now).map(|canary| canary.summary));
         let failed = wanted
             .map(|wanted| desired::Group::version(wanted))
             .filter(|version| status.bad.iter().any(|bad| bad.version == *version));
@@ -275,7 +279,7 @@ fn group(view: &View, name: &Name, now: Time) -> Option<State> {
         let canary = member.assignment.canary.map(|share| format!("; a canary with up to {share} of the requests"));
         format!("{}: {}{}", member.id, standing(member, now), canary.unwrap_or_default())
     }));
-    lines.extend(crate::features::database::explained(view, name, now));
+    lines.extend(regrow_database_planner::explained(view, name, now));
     lines.extend(data_backup::explained(view, name, now));
     let troubled = members.iter().find(|member| !member.is_healthy()).and_then(|member| member.instance);
     let cause = troubled.map(|seen| &seen.cause).or(wanted.map(|wanted| &wanted.cause));
@@ -390,10 +394,10 @@ fn node(view: &View, name: &Name, now: Time) -> Option<State> {
         let why = wanted.why.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
         lines.push(format!("{} for {}{why}", goal(wanted.goal), ago(wanted.at, now)));
     }
-    lines.extend(crate::features::route::remaining_visitors(view, name, now));
+    lines.extend(regrow_proxy_planner::remaining_visitors(view, name, now));
     lines.extend(condition::problems(view, name, now));
     lines.extend(view.proxies.get(name).and_then(|it| Some(format!("proxy: {}", it.problem.as_ref()?))));
-    lines.extend(crate::features::network::TunnelStatus::of(view, name, now).map(|it| {
+    lines.extend(regrow_scheduler::network::TunnelStatus::of(view, name, now).map(|it| {
         let state = it.problem.unwrap_or_else(|| it.state.as_str().to_owned());
         format!("private network: {state}{}", it.address.map(|address| format!(" ({address})")).unwrap_or_default())
     }));

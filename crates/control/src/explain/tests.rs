@@ -1,8 +1,8 @@
 //! Shows explanations as people read them: of a small shop in several states.
 
 use super::{CHAINS_MAX, STEPS_MAX, explain};
-use crate::world::{World, id};
 use regrow_model::{Plan, Ref};
+use regrow_scheduler::world::{World, id};
 use serde_json::json;
 use std::time::Duration;
 

@@ -1,9 +1,9 @@
 //! Explanations as people read them.
 
 use super::explanation::Explanation;
-use crate::features::span;
 use regrow_model::Time;
 use regrow_model::plan::{Held, Rule};
+use regrow_plan::span;
 use std::fmt;
 
 impl fmt::Display for Explanation {

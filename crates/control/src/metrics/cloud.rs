@@ -2,8 +2,8 @@
 
 use super::MetricKind::{Counter, Gauge};
 use super::Page;
-use crate::features::machines::{self, MachineGroupStatus};
-use crate::features::pool;
+use regrow_ec2_planner::machines::{self, MachineGroupStatus};
+use regrow_ec2_planner::pool;
 use regrow_model::machines::Market;
 use regrow_model::{Time, View};
 

@@ -2,7 +2,7 @@
 
 use super::MetricKind::Gauge;
 use super::Page;
-use crate::features::data_backup::{self, BackupState};
+use regrow_backup_planner::{self as data_backup, BackupState};
 use regrow_model::{Time, View};
 
 pub(super) fn write(page: &mut Page, view: &View) {

@@ -2,7 +2,7 @@
 
 use super::MetricKind::{Counter, Gauge};
 use super::Page;
-use crate::features::database::{self, DatabaseStatus};
+use regrow_database_planner::{self as database, DatabaseStatus};
 use regrow_model::View;
 
 pub(super) fn write(page: &mut Page, view: &View) {

@@ -18,14 +18,15 @@ pub use healthy::HealthyCount;
 pub use page::{CONTENT_TYPE, Metric, MetricKind, Page};
 pub use tally::Tally;
 
-use crate::features::app::{Deploy, Progress};
-use crate::features::{backup, condition, store};
+use crate::backup;
 use crate::status::{instance_state, leaving, template_state};
 use MetricKind::{Counter, Gauge};
+use regrow_app_planner::{Deploy, Progress};
 use regrow_model::desired::NodeGoal;
 use regrow_model::observed::{EndpointState, Role};
 use regrow_model::plan::Rule;
 use regrow_model::{Held, Kind, Name, Standing, Time, View};
+use regrow_scheduler::{condition, store};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What an agent knows.

@@ -1,11 +1,11 @@
 //! Shows what each agent tells, and that nothing is told twice.
 
 use super::*;
-use crate::world::{Fate, World, id, name};
 use regrow_model::event::EventKind;
 use regrow_model::key::Change;
 use regrow_model::key::Record;
 use regrow_model::{CauseId, Event, EventId, InstanceId, Peer, Ref, Revision, observed};
+use regrow_scheduler::world::{Fate, World, id, name};
 use serde_json::json;
 use std::time::Duration;
 

@@ -1,9 +1,14 @@
 //! What can be asked of a reconciler.
 
-use crate::apply::{self, Difference, OrderError, Replication, Resolved};
-use crate::features::{app, data, database, machines, network, pool, registry, route, secret};
+use crate::apply::{self, OrderError, Replication};
+use regrow_app_planner as app;
+use regrow_database_planner as database;
+use regrow_ec2_planner::{machines, pool};
 use regrow_model::desired::{NodeGoal, StoreMembers};
 use regrow_model::{CauseId, InstanceId, Name, Recorded, Revision, Time, View};
+use regrow_plan::{Difference, Resolved};
+use regrow_proxy_planner as route;
+use regrow_scheduler::{data, network, node_goal, registry, resize, secret};
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -47,7 +52,7 @@ pub enum Command {
     /// Decide on the data of an instance.
     Data(InstanceId, data::Request),
     /// Change the records of backups and restores.
-    Backup(Box<crate::features::data_backup::Request>),
+    Backup(Box<regrow_backup_planner::Request>),
     /// Change the record of a database.
     Database(Name, Box<database::Request>),
     /// Run members of the store on nodes; `None`: stop those that are not in use.
@@ -70,7 +75,7 @@ pub enum Command {
     /// Make the private network the default of a cluster. One that has a spec stays as it is.
     DefaultNetwork,
     /// Change the canary of this group.
-    Canary(Name, crate::features::canary::Request),
+    Canary(Name, regrow_scheduler::canary::Request),
     /// Another command, whose events name this caller.
     By(String, Box<Command>),
     /// Change the records of cloud machines.
@@ -153,7 +158,7 @@ impl Command {
                 Ok((applied.differences, applied.recorded))
             }
             Command::Scale(group, size) => plain(app::scale_group(view, group, *size, cause, now)?),
-            Command::Replace { group, pinned, .. } => plain(apply::replace(view, group, pinned.as_deref(), cause)?),
+            Command::Replace { group, pinned, .. } => plain(resize::replace(view, group, pinned.as_deref(), cause)?),
             Command::Restart(Restart::Instance(id)) => plain(apply::restart(view, std::slice::from_ref(id), cause)?),
             Command::Restart(Restart::Group(group)) if view.machine_groups.contains_key(group) => {
                 Err(machines::MachineError::Restart(group.clone()).into())
@@ -162,12 +167,12 @@ impl Command {
                 let instances: Vec<InstanceId> = view.assignments_of(group).map(|(id, _)| id.clone()).collect();
                 if instances.is_empty() {
                     // Refuses a group that is not there; an empty one has nothing to restart.
-                    apply::scale(view, group, view.groups.get(group).map_or(0, |group| group.spec.size), cause)?;
+                    resize::scale(view, group, view.groups.get(group).map_or(0, |group| group.spec.size), cause)?;
                 }
                 plain(apply::restart(view, &instances, cause)?)
             }
             Command::NodeGoal { node, goal, why } => {
-                plain(apply::node_goal(view, node, *goal, why.as_deref(), cause, now)?)
+                plain(node_goal::node_goal(view, node, *goal, why.as_deref(), cause, now)?)
             }
             Command::Tag(node, tags) => plain(crate::workers::set_tags(view, node, tags, cause)?),
             Command::Move { instance, node } => plain(apply::move_instance(view, instance, node, cause, now)?),

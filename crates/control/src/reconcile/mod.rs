@@ -42,10 +42,10 @@ pub use command::{Answer, Command, CommandError, Restart};
 pub use machine::{Overlay, Reconciler};
 pub use snapshot::Snapshot;
 
-use regrow_model::key::Change;
 use regrow_model::plan::CheckTarget;
 use regrow_model::view::SetContents;
-use regrow_model::{Action, CauseId, Found, Key, Name, Observation, Outcome, Peers, Revision, Time};
+use regrow_model::{Action, CauseId, Found, Name, Observation, Outcome, Peers, Revision, Time};
+use regrow_plan::{StoreChange, Transaction};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -100,7 +100,7 @@ pub enum Input {
     Led(Option<Revision>),
     /// The prefixes of users' keys that templates want and that could not be read yet: such templates wait.
     Unread(BTreeSet<String>),
-    /// The answers to [`crate::features::template::lookups`].
+    /// The answers to [`crate::template::lookups`].
     LookedUp(Arc<regrow_model::lookup::Answers>),
     /// The changes of this node's registrations that wait for the store.
     Unsaved(Arc<regrow_model::registry::Unsaved>),
@@ -111,17 +111,6 @@ pub enum Input {
         /// What.
         command: Box<Command>,
     },
-}
-
-/// One change of the store.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct StoreChange {
-    /// The key.
-    pub key: String,
-    /// The new value; `None` for a removal.
-    pub value: Option<Arc<[u8]>>,
-    /// Its revision.
-    pub revision: Revision,
 }
 
 /// What the driver is to do.
@@ -154,19 +143,6 @@ pub enum Output {
     },
     /// For the log: a record in the store that cannot be read. It is passed over.
     BadRecord(String),
-}
-
-/// Writes that happen together, if nothing has changed since they were computed.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct Transaction {
-    /// The view that it was computed from.
-    pub base: Revision,
-    /// For what a cluster planner decided: the leader's record must still be the one created at this revision.
-    pub fence: Option<Revision>,
-    /// Keys and the revisions of their last change; zero for a key that must not exist.
-    pub expect: Vec<(Key, Revision)>,
-    /// The writes.
-    pub changes: Vec<Change>,
 }
 
 /// Why a commit did not happen. Nothing was changed.

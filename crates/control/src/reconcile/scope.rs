@@ -1,7 +1,7 @@
 //! Which plans a record concerns.
 
-use crate::features::group::{self, Topic};
 use regrow_model::{InstanceId, Key, Name, Resources, View};
+use regrow_scheduler::group::{self, Topic};
 
 /// The cached plans that depend on a record. It is taken before and after a change: if the two differ, the change also
 /// concerns other groups.
@@ -147,7 +147,7 @@ impl Footprint {
             reserved: spec.reserved(),
             expected: spec.expected(),
             is_per_node: spec.placement.per_node.is_some(),
-            names: crate::features::network::footprint(spec),
+            names: regrow_scheduler::network::footprint(spec),
         })
     }
 }

@@ -2,11 +2,12 @@
 
 use super::Command;
 use super::plans::Plans;
-use crate::apply::{self, Difference, OrderError, Resolved};
-use crate::features::template;
+use crate::apply::{self, OrderError};
+use crate::template;
 use regrow_model::key::{Change, Record};
 use regrow_model::plan::Held;
 use regrow_model::{CauseId, Name, Plan, Recorded, Revision, Time, View};
+use regrow_plan::{Difference, Resolved};
 use std::collections::BTreeSet;
 
 /// Most files of new or changed templates that a dry run renders. The others are among its differences, without a first step.

@@ -1,8 +1,9 @@
 //! Orders of inputs that the simulator does not produce.
 
-use super::{Command, Input, Output, Reconciler, StoreChange, Ticket};
+use super::{Command, Input, Output, Reconciler, Ticket};
 use regrow_model::key::Change;
 use regrow_model::{Name, Revision, Time};
+use regrow_plan::StoreChange;
 use std::assert_matches;
 
 /// The store can acknowledge a write before its watch delivers it.

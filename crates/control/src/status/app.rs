@@ -2,9 +2,9 @@
 
 use super::overview::{is_broken, is_whole};
 use super::{Overall, Status};
-use crate::features::app::{DeployDetails, Progress};
-use crate::features::route::RouteState;
+use regrow_app_planner::{DeployDetails, Progress};
 use regrow_model::{Kind, Name, Ref};
+use regrow_proxy_planner::RouteState;
 use std::collections::BTreeSet;
 
 impl Status {

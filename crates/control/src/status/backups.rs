@@ -1,6 +1,6 @@
 //! The store's backups, as `regrow status` and the API show them.
 
-use crate::features::backup;
+use crate::backup;
 use regrow_model::observed::BackupFile;
 use regrow_model::{Name, Time, View};
 use schemars::JsonSchema;

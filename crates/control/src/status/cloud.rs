@@ -2,7 +2,7 @@
 
 use super::overview::Status;
 use super::terminal::{Paint, span};
-use crate::features::machines::MachineStatus;
+use regrow_ec2_planner::machines::MachineStatus;
 use std::fmt::Write;
 
 /// Most machines that are listed of one group.

@@ -1,7 +1,7 @@
 //! What draining a node does to the instances there.
 
-use crate::features::group::room::Bookings;
 use regrow_model::{InstanceId, Name, View, spec};
+use regrow_scheduler::group::room::Bookings;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

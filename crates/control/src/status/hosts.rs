@@ -43,9 +43,9 @@ pub fn hosts(view: &View) -> ClusterHosts {
     for (id, assignment) in view.active_assignments() {
         all.entry(assignment.node.clone()).and_modify(|host| _ = host.groups.insert(id.group.clone()));
     }
-    for endpoint in crate::features::registry::Catalog::of(view).endpoints().filter(|it| it.is_in_rotation()) {
+    for endpoint in regrow_scheduler::registry::Catalog::of(view).endpoints().filter(|it| it.is_in_rotation()) {
         let service = endpoint.record.service.to_name();
-        if service.as_str() != crate::features::registry::SERVERS {
+        if service.as_str() != regrow_scheduler::registry::SERVERS {
             all.entry(endpoint.node.name.to_name()).and_modify(|host| _ = host.services.insert(service));
         }
     }

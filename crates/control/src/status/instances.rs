@@ -3,8 +3,8 @@
 use super::overview::Status;
 use super::terminal::{Paint, indent, span};
 use super::usage::Usage;
-use crate::features::instance::status::InstanceStatus;
 use regrow_model::Time;
+use regrow_scheduler::instance::status::InstanceStatus;
 use std::fmt::Write;
 
 /// The instances of a group, a line each.

@@ -18,8 +18,6 @@ mod text;
 pub mod usage;
 mod worker;
 
-pub use crate::features::instance::status::InstanceStatus;
-pub(crate) use crate::features::instance::status::instance_state;
 pub use backups::BackupStatus;
 pub use drain::{Drained, Effect, drained};
 pub use hidden::HIDDEN;
@@ -27,6 +25,8 @@ pub use overview::{
     GroupStatus, MemberStatus, NodeStatus, Overall, Status, StoreOutage, TemplateStatus, UnknownRecord, Waiting, status,
 };
 pub(crate) use overview::{leaving, template_state};
+pub use regrow_scheduler::instance::status::InstanceStatus;
+pub(crate) use regrow_scheduler::instance::status::instance_state;
 pub use services::{EndpointStatus, RegisteredStatus, ServiceStatus};
 pub(crate) use services::{registered, services};
 pub use store_members::StoreMemberStatus;

@@ -4,21 +4,23 @@ use super::backups::{self, BackupStatus};
 use super::drain::{Drained, Effect, drained};
 use super::services::{ServiceStatus, services};
 use super::store_members::{self, StoreMemberStatus};
-use crate::features::app::{Deploy, DeployStatus, Progress};
-use crate::features::canary::CanaryStatus;
-use crate::features::data_backup::{self, BackupState, DataBackupStatus};
-use crate::features::database::{self, DatabaseStatus};
-use crate::features::instance::status::{InstanceStatus, instance};
-use crate::features::machines::{self, MachineGroupStatus};
-use crate::features::network::{self, TunnelHealth, TunnelStatus};
-use crate::features::pool::{self, PoolStatus};
-use crate::features::route::dns::{self, DnsProblem};
-use crate::features::route::{self, ProxyStatus, RouteState, RouteStatus};
-use crate::features::secret::{self, KeyProblem};
-use crate::features::{Roster, condition, group, member};
+use regrow_app_planner::{Deploy, DeployStatus, Progress};
+use regrow_backup_planner::{self as data_backup, BackupState, DataBackupStatus};
+use regrow_database_planner::{self as database, DatabaseStatus};
+use regrow_ec2_planner::machines::{self, MachineGroupStatus};
+use regrow_ec2_planner::pool::{self, PoolStatus};
 use regrow_model::observed::{Inputs, Phase};
 use regrow_model::primary::PrimaryState;
 use regrow_model::{Digest, Entry, Held, InstanceId, Key, Name, Revision, Standing, Time, View, desired, observed};
+use regrow_proxy_planner::dns::{self, DnsProblem};
+use regrow_proxy_planner::{self as route, ProxyStatus, RouteState, RouteStatus};
+use regrow_scheduler::canary::CanaryStatus;
+use regrow_scheduler::instance::status::{InstanceStatus, instance};
+use regrow_scheduler::lifecycle::{once, target};
+use regrow_scheduler::network::{self, TunnelHealth, TunnelStatus};
+use regrow_scheduler::roster::Roster;
+use regrow_scheduler::secret::{self, KeyProblem};
+use regrow_scheduler::{condition, group, member};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -519,13 +521,13 @@ fn group_status(
     let refused = bad.map(|bad| {
         let end = match status.and_then(|status| status.good.as_ref()) {
             Some(good) => format!("failed and was rolled back to {}", good.version.short()),
-            None if group::once::is_set(view, name) => "failed, and is not started again".to_owned(),
+            None if once::is_set(view, name) => "failed, and is not started again".to_owned(),
             None => "failed, and there is no earlier version to return to".to_owned(),
         };
         format!("version {} {end}: {}", bad.version.short(), bad.reason)
     });
     let image = view.groups.get(name).and_then(|wanted| {
-        let target = group::Target::of(wanted, status.map(|status| &*status.value)).group;
+        let target = target::Target::of(wanted, status.map(|status| &*status.value)).group;
         Some(format!("{} ({})", target.spec.image.as_ref()?, regrow_model::Ref::image(target.image()?).name))
     });
     GroupStatus {

@@ -1,9 +1,9 @@
 //! The services in the status.
 
-use crate::features::registry::{self, Endpoint};
 use regrow_model::observed::EndpointState;
 use regrow_model::registry::{Health, Id};
 use regrow_model::{InstanceId, Name, Time, View};
+use regrow_scheduler::registry::{self, Endpoint};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -1,7 +1,7 @@
 //! The members of a replicated store, as `regrow status` and the API show them.
 
-use crate::features::store::problem;
 use regrow_model::{Name, View};
+use regrow_scheduler::store::problem;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

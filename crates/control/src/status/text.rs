@@ -4,9 +4,9 @@ use super::overview::{MemberStatus, Overall, Status, TemplateStatus};
 use super::terminal::{Paint, indent, span};
 use super::usage::Usage;
 use super::{cloud, data_backups, databases, instances, routes};
-use crate::features::member::OTHER_STORE;
 use regrow_model::Name;
 use regrow_model::desired::NodeGoal;
+use regrow_scheduler::member::OTHER_STORE;
 use std::fmt::Write;
 
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -6,10 +6,10 @@
 use super::interests::{Interests, LOOKUPS_MAX, Lookup};
 use super::topic::Topic;
 use super::{redact, scope};
-use crate::reconcile::StoreChange;
 use regrow_model::desired::Assignment;
 use regrow_model::key::ROOT;
 use regrow_model::{InstanceId, Key, Name, Revision, View};
+use regrow_plan::StoreChange;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

@@ -3,15 +3,14 @@
 //! Workers are no members of gossip, but have the same records. So `member::confirm` replaces their instances by the same rules.
 
 use super::{tags, writes};
-use crate::features::member::{FailedShare, unlist, withdraw};
-use crate::features::span;
-use crate::reconcile::Transaction;
 use regrow_model::desired::NodeGoal;
 use regrow_model::event::EventKind;
 use regrow_model::key::{Change, Record};
 use regrow_model::observed::{Member, Node};
 use regrow_model::worker::{Session, WorkerSettings};
 use regrow_model::{CauseId, Digest, Event, Key, Kind, Name, Ref, Revision, Standing, Time, View};
+use regrow_plan::{Transaction, span};
+use regrow_scheduler::member::{FailedShare, unlist, withdraw};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -48,6 +47,16 @@ fn longest_lease(view: &View) -> Duration {
     if view.workers.values().any(|it| it.has_long_lease) { LONG_LEASE } else { lease(view) }
 }
 
+/// Why a worker is not admitted. Nothing was changed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages say what the variants and their fields are")]
+pub enum AdmissionError {
+    #[error("{0} is the name of a control node: choose another, or run `regrow node remove {0}`")]
+    ControlNode(Name),
+    #[error(transparent)]
+    Tags(#[from] tags::TagRefusal),
+}
+
 /// The records of a worker that connects to `control`. `listener`: its HTTP API. `is_first`: its agent has just started.
 ///
 /// A worker that only changes its control node gets one small write, which no other worker receives.
@@ -58,13 +67,11 @@ pub fn admit(
     listener: SocketAddr,
     is_first: bool,
     now: Time,
-) -> Result<Transaction, String> {
+) -> Result<Transaction, AdmissionError> {
     let before = view.members.get(worker);
     let is_there = view.nodes.contains_key(worker) || before.is_some_and(|it| it.standing != Standing::Left);
     if is_there && !view.is_worker(worker) {
-        return Err(format!(
-            "{worker} is the name of a control node: choose another, or run `regrow node remove {worker}`"
-        ));
+        return Err(AdmissionError::ControlNode(worker.clone()));
     }
     let mut changes = vec![Change::Put(Record::Session(worker.clone(), Session { control: control.clone() }))];
     let settings = view.workers.get(worker);

@@ -1,17 +1,16 @@
 //! Checks the transactions of workers.
 
 use super::writes;
-use crate::features::image;
-use crate::features::instance::{endpoint_address, of_version};
-use crate::reconcile::Transaction;
 use regrow_model::data::DataState;
 use regrow_model::event::EventKind;
 use regrow_model::key::{Change, Record};
 use regrow_model::observed::{Data, Endpoint, EndpointState, Role};
-use regrow_model::registry::{ENTRIES_MAX, Id, Registration};
-use regrow_model::secret::is_covered;
-use regrow_model::worker::REGISTERS;
+use regrow_model::registry::{ENTRIES_MAX, Id};
 use regrow_model::{Event, InstanceId, Key, Kind, Name, Revision, Time, View, desired};
+use regrow_plan::Transaction;
+use regrow_scheduler::image;
+use regrow_scheduler::instance::{endpoint_address, of_version};
+use regrow_scheduler::registry::may_register;
 
 /// Slots whose data one worker may report without their assignments.
 const CLAIMS_MAX: usize = 1_024;
@@ -73,23 +72,6 @@ pub fn permit(
         other => other,
     });
     Ok(writes::transaction(view, changes.collect(), rights.given))
-}
-
-/// Refuses an endpoint of a service that a worker's tags do not name: it would get that service's traffic.
-pub(crate) fn may_register(view: &View, worker: &Name, id: &Id, endpoint: &Registration) -> Result<(), String> {
-    let service = endpoint.service.as_str().to_ascii_lowercase();
-    let tag = view.tags(worker).and_then(|tags| tags.get(REGISTERS));
-    let mut patterns: Vec<String> =
-        tag.iter().flat_map(|it| it.split(',')).map(|it| it.trim().to_ascii_lowercase()).collect();
-    let is_there = view.registrations.get(&worker.into(), id).is_some_and(|it| it.service == endpoint.service);
-    if is_there || is_covered(&patterns, &service) {
-        return Ok(());
-    }
-    patterns.push(service.clone());
-    Err(format!(
-        "the worker {worker} may not register the service {service}: allow it with `regrow node tag {worker} {REGISTERS}={}`",
-        patterns.join(",")
-    ))
 }
 
 /// The rights of a worker in one transaction.
@@ -192,7 +174,7 @@ impl<'a> Rights<'a> {
     fn allows_data(&mut self, id: &InstanceId) -> bool {
         let (view, worker) = (self.view, self.worker);
         let claims = || view.data.values().filter(|data| data.claimed && data.node == *worker).count();
-        match (self.assignment(id), crate::features::data::of(view, id)) {
+        match (self.assignment(id), regrow_scheduler::data::of(view, id)) {
             (_, Some(data)) => data.node == *worker,
             (Some(_), None) => true,
             (None, None) => view.instances.get(id).is_none_or(|it| it.node == *worker) && claims() < CLAIMS_MAX,

@@ -2,19 +2,20 @@
 
 use super::interests::{Interests, Lookup};
 use super::topic::Topic;
-use crate::features::{image, route, template};
+use crate::template;
 use regrow_model::app::App;
 use regrow_model::image::ImageName;
 use regrow_model::key::{FILES, ROOT};
 use regrow_model::registry::Id;
 use regrow_model::{InstanceId, Key, Kind, Name, View, desired, spec};
+use regrow_scheduler::{image, proxies};
 use std::collections::BTreeSet;
 
 /// The topics of a worker. `shared`: see [`shared`].
 pub(super) fn topics(view: &View, worker: &Name, interests: &Interests, shared: &BTreeSet<Topic>) -> BTreeSet<Topic> {
     let mut topics = shared.clone();
     topics.extend([Topic::Cluster, Topic::Reports(worker.clone()), Topic::Host(worker.into())]);
-    topics.extend(route::may_run_proxy(view, worker).then_some(Topic::Routes));
+    topics.extend(proxies::may_run_proxy(view, worker).then_some(Topic::Routes));
     for id in instances(view, worker) {
         topics.extend([Topic::Instance(id.clone()), Topic::Data(id.clone()), Topic::Group(id.group.clone())]);
         topics.extend(view.endpoints.of(id).map(|(service, _)| Topic::Checks(service.clone())));
@@ -57,7 +58,7 @@ pub(super) fn topics(view: &View, worker: &Name, interests: &Interests, shared: 
 /// must drain, and a template may return to its last good files.
 pub(super) fn shared(view: &View, worker: &Name) -> impl Iterator<Item = Topic> {
     let routes =
-        route::may_run_proxy(view, worker).then_some(&view.routes).into_iter().flatten().map(|(_, it)| &it.spec);
+        proxies::may_run_proxy(view, worker).then_some(&view.routes).into_iter().flatten().map(|(_, it)| &it.spec);
     let secrets = view.templates.values().flat_map(|template| template.secrets.keys());
     let secrets = routes.clone().flat_map(spec::Route::secrets).chain(secrets).cloned().map(Topic::Secret);
     routes.filter_map(|route| Some(Topic::service(route.service.as_ref()?.as_str()))).chain(secrets)

@@ -1,16 +1,40 @@
 //! The tags of a worker. It brings its first ones, and from then on only an operator changes them.
 
 use super::writes::put_alive;
-use crate::apply::OrderError;
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
 use regrow_model::observed::Member;
 use regrow_model::worker::WorkerSettings;
 use regrow_model::{CauseId, Kind, Name, Recorded, Ref, View};
+use regrow_scheduler::node_goal::NodeError;
 use std::collections::BTreeMap;
 
 /// All names and values together.
 const BYTES_MAX: usize = 4_096;
+
+/// Why the tags of a node were not changed. It is the caller's fault.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages say what the variants and their fields are")]
+pub enum TagsError {
+    #[error(transparent)]
+    Node(#[from] NodeError),
+    #[error("the tags of node {0} were not changed: {1}")]
+    Refused(Name, TagRefusal),
+}
+
+/// Why a node cannot have these tags.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages say what the variants and their fields are")]
+pub enum TagRefusal {
+    #[error("it is a control node; change `tag` in its settings, or run `regrow serf tags` there")]
+    ControlNode,
+    #[error("the tags of a worker have at most {BYTES_MAX} bytes together")]
+    TooLarge,
+    #[error("the value of the tag {0:?} looks like several tags: give each by itself")]
+    Several(String),
+    #[error("a tag is NAME=VALUE, without control characters")]
+    Malformed,
+}
 
 /// Sets tags of a worker; `None` removes one.
 pub(crate) fn set_tags(
@@ -18,16 +42,12 @@ pub(crate) fn set_tags(
     worker: &Name,
     changed: &BTreeMap<String, Option<String>>,
     cause: &CauseId,
-) -> Result<Recorded, OrderError> {
-    let refuse = |why| OrderError::Tags(worker.clone(), why);
+) -> Result<Recorded, TagsError> {
+    let refuse = |why| TagsError::Refused(worker.clone(), why);
     if view.control_nodes().any(|(name, _)| name == worker) {
-        return Err(refuse(
-            "it is a control node; change `tag` in its settings, or run `regrow serf tags` there".to_owned(),
-        ));
+        return Err(refuse(TagRefusal::ControlNode));
     }
-    let unknown =
-        || OrderError::NoNode { name: worker.clone(), nodes: view.nodes.keys().map(Name::to_string).collect() };
-    let before = view.workers.get(worker).ok_or_else(unknown)?;
+    let before = view.workers.get(worker).ok_or_else(|| NodeError::unknown(view, worker))?;
     let mut tags = before.tags.clone();
     tags.retain(|name, _| !changed.contains_key(name));
     tags.extend(changed.iter().filter_map(|(name, value)| Some((name.clone(), value.clone()?))));
@@ -45,19 +65,16 @@ pub(crate) fn set_tags(
     })
 }
 
-pub(super) fn check(tags: &BTreeMap<String, String>) -> Result<(), String> {
+pub(super) fn check(tags: &BTreeMap<String, String>) -> Result<(), TagRefusal> {
     if tags.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>() > BYTES_MAX {
-        return Err(format!("the tags of a worker have at most {BYTES_MAX} bytes together"));
+        return Err(TagRefusal::TooLarge);
     }
     let is_several = |value: &str| value.split_once(',').is_some_and(|(_, rest)| rest.contains('='));
     if let Some((name, _)) = tags.iter().find(|(_, value)| is_several(value)) {
-        return Err(format!("the value of the tag {name:?} looks like several tags: give each by itself"));
+        return Err(TagRefusal::Several(name.clone()));
     }
     let is_wrong = |(name, value): (&String, &String)| {
         name.is_empty() || name.contains('=') || name.chars().chain(value.chars()).any(char::is_control)
     };
-    match tags.iter().any(is_wrong) {
-        true => Err("a tag is NAME=VALUE, without control characters".to_owned()),
-        false => Ok(()),
-    }
+    if tags.iter().any(is_wrong) { Err(TagRefusal::Malformed) } else { Ok(()) }
 }

@@ -1,12 +1,12 @@
 use super::*;
-use crate::reconcile::Transaction;
-use crate::world::{Fate, World, id, name};
 use regrow_model::desired::NodeGoal;
 use regrow_model::event::EventKind;
 use regrow_model::key::{Change, Record};
 use regrow_model::observed::{Data, Endpoint, EndpointState, Instance, Node, WorldErrorKind};
 use regrow_model::registry::Id;
 use regrow_model::{Action, Key, Name, Recorded, Revision, Standing, View};
+use regrow_plan::Transaction;
+use regrow_scheduler::world::{Fate, World, id, name};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -31,7 +31,7 @@ fn node(name: &str) -> Node {
     Node { address: name.replace('n', "127.0.0."), ..Node::default() }
 }
 
-fn admission(world: &World, worker: &str, record: Node, is_first: bool) -> Result<Transaction, String> {
+fn admission(world: &World, worker: &str, record: Node, is_first: bool) -> Result<Transaction, AdmissionError> {
     admit(&world.view, &name("n1"), (&name(worker), record), ([127, 0, 0, 1], 8500).into(), is_first, world.now)
 }
 
@@ -135,7 +135,7 @@ fn changes_add_up_to_a_snapshot() {
                 );
                 let mut part = View::default();
                 worker.records.iter().for_each(|(key, (value, at))| part.apply(key, Some(value), *at).unwrap());
-                let plan = |view| crate::features::instance::plan(view, &name("n2"), world.now).actions;
+                let plan = |view| regrow_scheduler::instance::plan(view, &name("n2"), world.now).actions;
                 assert_eq!(plan(&part), plan(&world.view));
                 world.live();
                 world.round(|_| Fate::Done);
@@ -211,7 +211,7 @@ fn a_crashed_process_starts_without_a_write_of_its_worker() {
     world.kill(&web);
     assert!(leader_writes_intent(&mut world));
     assert_eq!(world.view.endpoints[&name("web")][&web].state, EndpointState::Starting);
-    let start = crate::features::instance::plan(&world.view, &node, world.now).actions.remove(0);
+    let start = regrow_scheduler::instance::plan(&world.view, &node, world.now).actions.remove(0);
     assert!(matches!(start.action, Action::Start { incarnation: 2, .. }) && start.intent.is_empty());
     world.settle();
     assert!(world.serves(&web));
@@ -294,7 +294,7 @@ fn a_worker_gets_the_format() {
 #[test]
 fn a_worker_takes_no_name_and_no_tags() {
     let mut world = cluster(2);
-    assert!(admission(&world, "n1", node("n1"), true).unwrap_err().contains("name of a control node"));
+    assert!(admission(&world, "n1", node("n1"), true).unwrap_err().to_string().contains("name of a control node"));
     let tagged = Node { tags: [("role".to_owned(), "vault".to_owned())].into(), ..node("n2") };
     commit(admission(&world, "n2", tagged, true).unwrap(), &mut world);
     assert_eq!(world.view.tags(&name("n2")), Some(&BTreeMap::new()));
@@ -333,9 +333,9 @@ fn a_failed_worker_leaves_the_rotation_and_is_replaced_after_its_lease() {
     commit(fail(&world.view, &name("n1"), &n3, revision, "silent", world.now).unwrap(), &mut world);
     assert_eq!(world.view.members[&n3].standing, Standing::Failed);
     assert_eq!(Vec::from_iter(world.view.endpoints.on(&n3).map(|(.., it)| it.state)), [EndpointState::Down; 2]);
-    assert_eq!(crate::features::member::confirm(&world.view, world.now).actions, []);
+    assert_eq!(regrow_scheduler::member::confirm(&world.view, world.now).actions, []);
     world.view.delete(&Key::Node(n3));
-    assert_eq!(crate::features::member::confirm(&world.view, world.now).actions.len(), 1);
+    assert_eq!(regrow_scheduler::member::confirm(&world.view, world.now).actions.len(), 1);
 }
 
 #[test]

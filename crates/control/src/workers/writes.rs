@@ -1,9 +1,9 @@
 //! A transaction that a control node makes for a worker, outside its reconciler.
 
-use crate::reconcile::Transaction;
 use regrow_model::key::{Change, Record};
 use regrow_model::observed::{Listing, Member};
 use regrow_model::{Event, EventId, Key, Name, Time, View};
+use regrow_plan::Transaction;
 use std::collections::BTreeSet;
 use std::time::Duration;
 

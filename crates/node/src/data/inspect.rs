@@ -3,10 +3,10 @@
 use super::{BackingFiles, marker};
 use crate::error::io_error;
 use crate::walk;
-use regrow_control::features::data::verdict::{Content, FoundData, Marking};
 use regrow_model::Time;
 use regrow_model::data::{DataLocation, ExpectedData, FileSystem};
 use regrow_model::observed::WorldError;
+use regrow_scheduler::data::verdict::{Content, FoundData, Marking};
 use regrow_sys::file::if_exists;
 use rustix::fs::{FileType, Stat};
 use std::ops::ControlFlow;

@@ -1,7 +1,7 @@
 //! The marker is an extended attribute, not a file: `initdb` needs an empty folder, and a folder of uploads is served as it is.
 
-use regrow_control::features::data::verdict::Marking;
 use regrow_model::data::{Dataset, Marker};
+use regrow_scheduler::data::verdict::Marking;
 use rustix::fs::{XattrFlags, getxattr, removexattr, setxattr};
 use rustix::io::Errno;
 use std::fs::File;

@@ -14,10 +14,10 @@ use crate::clock::now;
 use crate::error::{error, io_error};
 use crate::provider::Providers;
 use crate::sandbox::LinkPolicy;
-use regrow_control::features::data::verdict::{Content, FoundData, Marking, Mismatch, identify, judge};
 use regrow_model::InstanceId;
 use regrow_model::data::{DataCheck, DataKind, DataLocation, Dataset, ExpectedData, Marker};
 use regrow_model::observed::{WorldError, WorldErrorKind};
+use regrow_scheduler::data::verdict::{Content, FoundData, Marking, Mismatch, identify, judge};
 use std::path::PathBuf;
 use std::time::Instant;
 

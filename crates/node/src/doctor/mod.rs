@@ -8,7 +8,7 @@ pub use network::{connect, resolve};
 pub use resources::{capacity, disk, memory, open_files, read_disk};
 pub use system::{audit_log, is_clock_synchronised};
 
-use regrow_control::doctor::Reading;
+use regrow_control::doctor::{Reading, Unreadable};
 use std::io;
 use std::time::Duration;
 
@@ -17,8 +17,8 @@ const TIMEOUT: Duration = Duration::from_secs(3);
 
 async fn in_time<T>(read: impl Future<Output = io::Result<T>>) -> Reading<T> {
     match tokio::time::timeout(TIMEOUT, read).await {
-        Ok(result) => result.map_err(|error| error.to_string()),
-        Err(_) => Err(format!("no answer within {} s", TIMEOUT.as_secs())),
+        Ok(result) => result.map_err(Unreadable::failed),
+        Err(_) => Err(Unreadable::Timeout(TIMEOUT.as_secs())),
     }
 }
 

@@ -16,7 +16,7 @@ pub async fn connect(connecting: impl Future<Output = io::Result<TcpStream>>) ->
             Err(error) => Err(error),
         }
     };
-    in_time(attempt).await.unwrap_or_else(Tcp::Failed)
+    in_time(attempt).await.unwrap_or_else(|why| Tcp::Failed(why.to_string()))
 }
 
 /// Asks the system's resolver.

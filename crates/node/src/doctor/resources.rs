@@ -2,15 +2,15 @@
 
 use super::blocking_in_time;
 use crate::OwnUsage;
-use regrow_control::doctor::Reading;
 use regrow_control::doctor::resources::{Capacity, Disk, OpenFiles};
+use regrow_control::doctor::{Reading, Unreadable};
 use rustix::fs::{StatVfsMountFlags, statvfs};
 use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The open files of this process and of the machine.
 pub fn open_files() -> Reading<OpenFiles> {
-    let usage = OwnUsage::read().map_err(|error| error.to_string())?;
+    let usage = OwnUsage::read().map_err(Unreadable::failed)?;
     let total = usage.open_files_max.unwrap_or(u64::MAX);
     let agent = Capacity { free: total.saturating_sub(usage.open_files as u64), total };
     Ok(OpenFiles { pid: std::process::id(), agent, system: system_files() })
@@ -34,11 +34,11 @@ pub fn read_disk(path: &Path) -> std::io::Result<Disk> {
 
 /// The machine's memory, in bytes.
 pub fn memory() -> Reading<Capacity> {
-    let text = fs::read_to_string("/proc/meminfo").map_err(|error| format!("/proc/meminfo: {error}"))?;
+    let text = fs::read_to_string("/proc/meminfo").map_err(|error| Unreadable::failed(error).at("/proc/meminfo"))?;
     let bytes = |field: &str| {
         let value = text.lines().find_map(|line| line.strip_prefix(field)?.split_whitespace().nth(1));
         let kib = value.and_then(|value| value.parse::<u64>().ok());
-        kib.map(|kib| kib << 10).ok_or_else(|| format!("/proc/meminfo has no {field}"))
+        kib.map(|kib| kib << 10).ok_or_else(|| Unreadable::NoField { file: "/proc/meminfo", field: field.to_owned() })
     };
     Ok(Capacity { free: bytes("MemAvailable")?, total: bytes("MemTotal")? })
 }

@@ -1,8 +1,8 @@
 //! Reports from the system's own services: audit records and time synchronisation.
 
 use super::{blocking_in_time, in_time};
-use regrow_control::doctor::Reading;
 use regrow_control::doctor::denials::{AuditLog, SecurityModule};
+use regrow_control::doctor::{Reading, Unreadable};
 use regrow_sys::file::if_exists;
 use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom};
@@ -27,7 +27,7 @@ pub async fn audit_log() -> Option<AuditLog> {
     let records = match blocking_in_time(auditd_records).await {
         Ok(Some(records)) => Ok(records),
         Ok(None) => output("dmesg", &[]).await,
-        Err(why) => Err(format!("{AUDIT_LOG}: {why}")),
+        Err(why) => Err(why.at(AUDIT_LOG)),
     };
     Some(AuditLog { module, records })
 }
@@ -49,10 +49,10 @@ async fn output(program: &str, arguments: &[&str]) -> Reading<String> {
     let mut command = Command::new(program);
     // systemd's tools would report their exit status as the agent's.
     command.args(arguments).env_remove("NOTIFY_SOCKET").stdin(Stdio::null()).kill_on_drop(true);
-    let output = in_time(command.output()).await.map_err(|why| format!("{program}: {why}"))?;
+    let output = in_time(command.output()).await.map_err(|why| why.at(program))?;
     if !output.status.success() {
         let errors = String::from_utf8_lossy(&output.stderr);
-        return Err(format!("{program}: {}", errors.lines().next().unwrap_or("failed")));
+        return Err(Unreadable::failed(errors.lines().next().unwrap_or("failed")).at(program));
     }
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }

@@ -6,7 +6,7 @@ use crate::Error;
 use crate::limits::{BEAT, CLAIMS_MAX, LEASE};
 use crate::queue::{BoxFuture, Claim, WorkerSession};
 use bytes::Bytes;
-use regrow_control::features::job::policy;
+use regrow_control::job::policy;
 use regrow_model::run::{Run, Worker};
 use regrow_model::{Name, RunId, Time};
 use regrow_redis_client::resp::{Command, Value};

@@ -4,8 +4,8 @@ use super::{Inner, state};
 use crate::Error;
 use crate::limits::{AGAIN, TXN_BYTES, TXN_OPS};
 use crate::queue::Submission;
-use regrow_control::features::job::queue::SlotKey;
-use regrow_control::features::job::schedule::Fired;
+use regrow_control::job::queue::SlotKey;
+use regrow_control::job::schedule::Fired;
 use regrow_model::run::{Run, Worker, WorkerId};
 use regrow_model::{Name, RunId};
 use regrow_store::{

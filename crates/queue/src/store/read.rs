@@ -6,8 +6,8 @@ use crate::limits::{CHUNKS_MAX, HISTORY_BYTES_MAX, KEY_KEPT, LISTED_MAX, SWEEP_P
 use crate::log::chunks;
 use crate::queue::Chunk;
 use bytes::Bytes;
-use regrow_control::features::job::policy::{excess, forgotten_at};
-use regrow_control::features::job::schedule::Fired;
+use regrow_control::job::policy::{excess, forgotten_at};
+use regrow_control::job::schedule::Fired;
 use regrow_model::limits::RUNS_KEPT;
 use regrow_model::run::Run;
 use regrow_model::{Name, RunId, Time};

@@ -6,8 +6,8 @@ use crate::Error;
 use crate::limits::CLAIMS_MAX;
 use crate::queue::{BoxFuture, Claim, WorkerSession};
 use bytes::Bytes;
-use regrow_control::features::job::policy;
-use regrow_control::features::job::queue::Share;
+use regrow_control::job::policy;
+use regrow_control::job::queue::Share;
 use regrow_model::run::{Run, State, Worker};
 use regrow_model::{RunId, Time};
 use regrow_store::{LeaseId, PutRequest};
@@ -126,7 +126,7 @@ impl StoreSession {
             let taken = known.taken.clone();
             let picks = known.queue.next(&self.worker, share, room, now, &taken);
             self.saw_left(known.queue.left() || (share.others && !picks.is_empty()));
-            let change = |pick: regrow_control::features::job::queue::Pick| {
+            let change = |pick: regrow_control::job::queue::Pick| {
                 let fence = known.fence(&pick.run.id)?;
                 let run = policy::begun(&pick.run, &self.worker.id, now);
                 Some(Change { id: pick.run.id.clone(), fence, run, take: pick.places, free: Vec::new() })

@@ -1,7 +1,7 @@
 //! A process's view of the queue: the current state of the keys that it watches.
 
 use super::change::Change;
-use regrow_control::features::job::queue::Queue;
+use regrow_control::job::queue::Queue;
 use regrow_model::key::JOBS;
 use regrow_model::run::{Run, RunResult, State, Worker, WorkerId};
 use regrow_model::{RunId, Time};

@@ -1,18 +1,19 @@
 use super::replace_cluster::ReplaceCluster;
 use clap::Args;
 use regrow_api::wire::Applied;
+use regrow_app_planner::Progress;
 use regrow_client::bundle;
 use regrow_client::confirm::{can_ask, confirm};
 use regrow_client::exit::{Code, Failure, print, print_json, say};
 use regrow_client::plan::{differences, print_plan};
 use regrow_client::target::Target;
-use regrow_control::apply::{Difference, DroppedProtections, keeps_protections};
-use regrow_control::features::app::Progress;
-use regrow_control::features::data::{DataError, Unconfirmed};
-use regrow_control::features::network::TunnelHealth;
-use regrow_control::features::route::RouteState;
+use regrow_control::apply::{DroppedProtections, keeps_protections};
 use regrow_control::status::{GroupStatus, Overall, Status};
 use regrow_model::{Name, Revision};
+use regrow_plan::{Difference, Unconfirmed};
+use regrow_proxy_planner::RouteState;
+use regrow_scheduler::data::DataError;
+use regrow_scheduler::network::TunnelHealth;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 

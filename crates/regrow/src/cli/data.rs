@@ -6,8 +6,8 @@ use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, plain, print, print_json, say};
 use regrow_client::format::columns;
 use regrow_client::target::Target;
-use regrow_control::features::data::listing::DataStatus;
 use regrow_model::InstanceId;
+use regrow_scheduler::data::listing::DataStatus;
 
 /// List the data of instances, and decide on lost or orphaned data
 ///

@@ -1,5 +1,6 @@
 use clap::{Args, Subcommand};
 use regrow_backup::cli::DataMove;
+use regrow_backup_planner::restore::MoveSource;
 use regrow_client::confirm::{can_ask, confirm};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, print, print_json, say};
@@ -11,7 +12,6 @@ pub(crate) use regrow_client::node::until_gone;
 use regrow_client::target::Target;
 use regrow_cluster::cli::NodeCommand;
 use regrow_cluster::cli::removal::{Expulsion, TokenPolicy, say_if_only_holder};
-use regrow_control::features::data_backup::restore::MoveSource;
 use regrow_control::status::{Drained, Effect, NodeStatus, Status};
 use regrow_model::Name;
 use regrow_model::registry::Health;

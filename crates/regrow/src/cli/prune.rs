@@ -4,8 +4,8 @@ use regrow_client::each_node::{self, Nodes};
 use regrow_client::exit::{Code, Failure, plain, print, print_json, say};
 use regrow_client::format::columns;
 use regrow_client::target::Target;
-use regrow_control::features::image::unused::{Resource, ResourceKind};
 use regrow_model::Name;
+use regrow_scheduler::image::unused::{Resource, ResourceKind};
 use regrow_text::size;
 use serde::Serialize;
 

@@ -3,11 +3,12 @@
 use super::{Cluster, Decided, Doing, Step};
 use crate::properties::{self, Property};
 use crate::spec_generator::name;
-use regrow_control::reconcile::{CommitError, Input, Output, Reconciler, Ticket, Transaction};
+use regrow_control::reconcile::{CommitError, Input, Output, Reconciler, Ticket};
 use regrow_model::key::{Change, Key, Record};
 use regrow_model::observed::Node;
 use regrow_model::view::SetContents;
 use regrow_model::{Observation, Time};
+use regrow_plan::Transaction;
 use std::collections::BTreeMap;
 use std::time::Duration;
 

@@ -17,9 +17,10 @@ use crate::world::World;
 use agent::Agent;
 pub(crate) use agent::acted;
 use checks::Checks;
-use regrow_control::reconcile::{Input, Ticket, Transaction};
+use regrow_control::reconcile::{Input, Ticket};
 use regrow_model::process::{Exit, ProcessId};
 use regrow_model::{Action, Time};
+use regrow_plan::Transaction;
 use std::collections::BTreeMap;
 use user::Asking;
 

@@ -3,12 +3,13 @@
 use super::ledger::{Confirmation, WriteLedger};
 use super::{Fleet, Rule, Step};
 use crate::spec_generator::name;
-use regrow_control::apply::{self, OrderError, Resolved};
-use regrow_control::features::data::{self, DataError};
-use regrow_control::reconcile::{Command, Restart, Transaction};
+use regrow_control::apply::{self, OrderError};
+use regrow_control::reconcile::{Command, Restart};
 use regrow_model::backup::RestorePart;
 use regrow_model::observed::Phase;
 use regrow_model::{Action, CauseId, InstanceId};
+use regrow_plan::{Resolved, Transaction};
+use regrow_scheduler::data::{self, DataError};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 

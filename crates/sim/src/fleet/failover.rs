@@ -1,7 +1,7 @@
 //! The task that revokes the leases of failed nodes, and defends its own.
 
 use super::{Fleet, LEASE};
-use regrow_control::features::member::failover::{SILENCE, candidates, is_accused};
+use regrow_scheduler::member::failover::{SILENCE, candidates, is_accused};
 
 impl Fleet<'_> {
     pub(super) fn run_failover(&mut self, host: usize) {

@@ -3,11 +3,11 @@
 use super::Fleet;
 use super::host::Host;
 use crate::spec_generator::{NEEDS_MIB, PER_NODE, SINGLETON};
-use regrow_control::reconcile::Transaction;
 use regrow_model::desired::Goal;
 use regrow_model::key::{Change, Key, Record};
 use regrow_model::observed::{EndpointState, Phase};
 use regrow_model::{InstanceId, Standing};
+use regrow_plan::Transaction;
 use std::collections::BTreeMap;
 
 const BACKENDS: &str = "web";

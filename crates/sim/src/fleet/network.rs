@@ -1,9 +1,10 @@
 //! Who reaches whom, and what each member thinks of the others.
 
 use super::{Fleet, LEASE, Step, TICK};
-use regrow_control::reconcile::{Input, Transaction};
+use regrow_control::reconcile::Input;
 use regrow_model::key::{Change, Key};
 use regrow_model::{Name, Peer, Peers, Standing, Time};
+use regrow_plan::Transaction;
 use std::collections::BTreeMap;
 use std::time::Duration;
 

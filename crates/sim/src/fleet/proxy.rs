@@ -1,12 +1,12 @@
 //! The proxy of a node. It sends long requests to the endpoints that its agent last told it of, with or without that agent.
 
 use super::{Fleet, REPORT, Rule};
-use regrow_control::features::route::Request;
 use regrow_control::reconcile::{Command, Input};
 use regrow_model::observed::EndpointState;
 use regrow_model::proxy::{DrainReport, ProxyState};
 use regrow_model::spec::Route;
 use regrow_model::{InstanceId, Time};
+use regrow_proxy_planner::Request;
 use std::collections::BTreeMap;
 use std::time::Duration;
 

@@ -5,14 +5,13 @@
 
 use super::{Fleet, Rule, Step};
 use crate::volumes::Volume;
-use regrow_control::features::data_backup::restore::{
-    self, MoveRequest, MoveSource, RestoreProgress, RestoreRequest, RestoreWork,
-};
-use regrow_control::features::data_backup::schedule::{self, DueStep};
-use regrow_control::features::data_backup::{DataSlot, Request, Selection, StepDetails, StepReport, StepResult};
+use regrow_backup_planner::restore::{self, MoveRequest, MoveSource, RestoreProgress, RestoreRequest, RestoreWork};
+use regrow_backup_planner::schedule::{self, DueStep};
+use regrow_backup_planner::{Request, Selection, StepDetails, StepReport, StepResult};
 use regrow_control::reconcile::Command;
 use regrow_model::backup::{BackupContent, DataBackup, Integrity, Restore, RestorePart, RestorePhase, Verification};
 use regrow_model::{CauseId, InstanceId, Name, Revision};
+use regrow_scheduler::data_slot::DataSlot;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The state of this work in one run.

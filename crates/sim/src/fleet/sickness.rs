@@ -1,10 +1,10 @@
 //! Nodes whose agents run, but that cannot start anything.
 
 use super::Fleet;
-use regrow_control::features::condition;
 use regrow_control::reconcile::Input;
 use regrow_model::Observation;
 use regrow_model::condition::Subject;
+use regrow_scheduler::condition;
 
 /// Why the starts on a node fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

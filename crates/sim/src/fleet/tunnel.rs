@@ -2,11 +2,11 @@
 //! the other's key and their link carries both ways.
 
 use super::{Fleet, REPORT, Rule};
-use regrow_control::features::network;
 use regrow_control::reconcile::{Command, Input};
 use regrow_model::desired::Assignment;
 use regrow_model::tunnel::{Tunnel, TunnelState};
 use regrow_model::{InstanceId, Name, View};
+use regrow_scheduler::network;
 
 impl Fleet<'_> {
     /// Asks a node for the opposite of what the store has. The request may be lost.

@@ -4,9 +4,10 @@
 
 use super::{Fleet, Step};
 use crate::timeline::BEGIN;
-use regrow_control::reconcile::{CommitError, Input, StoreChange, Transaction};
+use regrow_control::reconcile::{CommitError, Input};
 use regrow_control::workers::{self, HEARTBEAT, HeartbeatAction, Interests, LeaseKeeper, Rejection, Update};
 use regrow_model::{Name, Revision};
+use regrow_plan::{StoreChange, Transaction};
 use std::collections::{BTreeSet, VecDeque};
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -1,10 +1,10 @@
 //! *No action without an event and a cause.*
 
 use super::Truth;
-use regrow_control::reconcile::Transaction;
 use regrow_model::event::EventKind;
 use regrow_model::key::{Change, Record};
 use regrow_model::{Action, CauseId};
+use regrow_plan::Transaction;
 use std::collections::BTreeSet;
 
 /// Events that may begin a chain: a request of somebody, something that happened by itself, or the agent's start.

@@ -1,11 +1,11 @@
 //! *Planned changes never go below `min_healthy`.*
 
 use super::{Properties, Truth};
-use regrow_control::reconcile::Transaction;
 use regrow_model::desired::Goal;
 use regrow_model::key::{Change, Record};
 use regrow_model::observed::{EndpointState, Phase};
 use regrow_model::{Action, InstanceId, Key, View};
+use regrow_plan::Transaction;
 use std::collections::BTreeMap;
 
 /// The instances that a transaction takes away on purpose, with what its agent had been told of their group.

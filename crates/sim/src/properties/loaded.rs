@@ -2,9 +2,9 @@
 
 use super::Truth;
 use crate::program::Program;
-use regrow_control::reconcile::Transaction;
 use regrow_model::key::{Change, Record};
 use regrow_model::{Name, observed};
+use regrow_plan::Transaction;
 use std::time::Duration;
 
 /// How long a load may follow an installation while the inputs go on changing.

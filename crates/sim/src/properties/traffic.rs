@@ -3,11 +3,11 @@
 use super::{Properties, Truth};
 use crate::spec_generator::name;
 use crate::world::{Process, READ};
-use regrow_control::reconcile::Transaction;
 use regrow_model::desired::Goal;
 use regrow_model::key::{Change, Record};
 use regrow_model::observed::{Phase, Stage};
 use regrow_model::{Action, View};
+use regrow_plan::Transaction;
 
 /// Whether a guard keeps pools as they are, or stopping everything, as an agent sees it when it makes a transaction.
 pub(crate) fn guarded(view: &View) -> bool {

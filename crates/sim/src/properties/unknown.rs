@@ -1,9 +1,9 @@
 //! *A record that the agent does not understand stops nothing.*
 
 use super::Truth;
-use regrow_control::reconcile::Transaction;
 use regrow_model::desired::Goal;
 use regrow_model::key::{Change, Key, Record};
+use regrow_plan::Transaction;
 
 impl Truth<'_> {
     /// Once the agent has seen a newer release's record of a group, each instance that is to run stays so, in its version.

@@ -1,7 +1,7 @@
 //! EC2 and the machines in it.
 
 use crate::Rng;
-use regrow_control::features::machines::{
+use regrow_ec2_planner::machines::{
     Call, CloudError, CloudErrorKind, Instance, InstanceState, InstanceStatus, NodeFacts, NodeState, QueueMessage,
     Reply,
 };

@@ -12,7 +12,7 @@ pub use cloud::{Cloud, Vm};
 pub use trace::{Event, Scenario, Trace};
 
 use crate::Rng;
-use regrow_control::features::machines::{Call, Controller, GroupView};
+use regrow_ec2_planner::machines::{Call, Controller, GroupView};
 use regrow_model::event::Draft;
 use regrow_model::machines::{MachineGroupState, MachinePhase};
 use regrow_model::{CauseId, Entry, Name, Revision, Time, desired};

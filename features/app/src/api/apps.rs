@@ -21,9 +21,8 @@ use regrow_api::access::RequestContext;
 use regrow_api::mount::{Api, Permission, Query, name, read, usage};
 use regrow_api::wire::Applied;
 use regrow_api::wire::{BODY_BYTES_MAX, Refusal};
+use regrow_app_planner::{Deploy, Operation, Request};
 use regrow_control::access::{Access, Asked, Identity};
-use regrow_control::features::app::{Deploy, Operation, Request};
-use regrow_control::features::{data, network, route};
 use regrow_control::reconcile::Command;
 use regrow_model::app::{App, AppSettings, RemovedApp, owner};
 use regrow_model::format;
@@ -32,6 +31,8 @@ use regrow_model::spec::Engine;
 use regrow_model::spec::NodeSelector;
 use regrow_model::{Digest, Kind, Name, Ref, View};
 use regrow_node::clock::now;
+use regrow_proxy_planner as route;
+use regrow_scheduler::{data, network};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use std::collections::BTreeSet;
@@ -246,7 +247,7 @@ pub fn running(view: &View, app: &Name, this_node: Name) -> AppDetails {
         .unwrap_or_else(AppSettings::first);
     found.at = Some(now());
     found.settings.sandbox = stored.sandbox;
-    found.settings.rootless_user = regrow_control::features::app::rootless_user(view).map(str::to_owned);
+    found.settings.rootless_user = regrow_app_planner::rootless_user(view).map(str::to_owned);
     found.settings.builds_locally = stored.builds_locally;
     found.settings.skips_compose_override = stored.skips_compose_override;
     if let Some(deploy) = deploy {

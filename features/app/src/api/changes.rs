@@ -13,7 +13,7 @@ use regrow_api::access::RequestContext;
 use regrow_api::mount::name;
 use regrow_api::openapi::JsonBody;
 use regrow_api::wire::Refusal;
-use regrow_control::features::app::{Deploy, Operation};
+use regrow_app_planner::{Deploy, Operation};
 use regrow_control::reconcile::Command;
 use regrow_model::Name;
 use regrow_model::app::{CommitId, CommitInfo, SettingsChange};

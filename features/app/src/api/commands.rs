@@ -12,7 +12,7 @@ use regrow_api::access::RequestContext;
 use regrow_api::mount::name;
 use regrow_api::openapi::{JsonBody, Route};
 use regrow_api::wire::Refusal;
-use regrow_control::features::app::Operation;
+use regrow_app_planner::Operation;
 use regrow_control::reconcile::Command;
 use regrow_model::spec::EnvironmentValue;
 use schemars::JsonSchema;

@@ -15,11 +15,11 @@ use regrow_api::mount::{Api, Permission, name};
 use regrow_api::openapi::{JsonBody, Route};
 use regrow_api::wire::Applied;
 use regrow_api::wire::Refusal;
-use regrow_control::features::app::{DeployDetails, DeployError, Request};
-use regrow_control::features::canary;
+use regrow_app_planner::{DeployDetails, DeployError, Request};
 use regrow_control::reconcile::Command;
 use regrow_model::Name;
 use regrow_model::app::CommitId;
+use regrow_scheduler::canary;
 use std::sync::Arc;
 
 const PERMISSIONS: &[Permission] = &[("/api/deploys/*", permissions::of_deploys)];

@@ -15,15 +15,13 @@ use regrow_api::access::RequestContext;
 use regrow_api::mount::{name, usage};
 use regrow_api::openapi::JsonBody;
 use regrow_api::wire::Refusal;
-use regrow_control::apply::Difference;
-use regrow_control::features::app::{
-    Deploy, DeployError, ReleaseError, ReleaseInputs, Upload, groups_without, variables,
-};
+use regrow_app_planner::{Deploy, DeployError, ReleaseError, ReleaseInputs, Upload, groups_without, variables};
 use regrow_control::reconcile::{Answer, Command};
 use regrow_model::app::{CommitId, CommitInfo, Release, SettingsChange};
 use regrow_model::database::DatabaseChange;
 use regrow_model::{CauseId, Name, format};
 use regrow_node::clock::now;
+use regrow_plan::Difference;
 use std::collections::BTreeSet;
 
 /// Characters that the history keeps of an author or a subject.

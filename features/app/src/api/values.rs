@@ -2,8 +2,8 @@
 
 use regrow_agent::Agent;
 use regrow_api::AgentError;
+use regrow_app_planner::DeployError;
 use regrow_compose::dotenv;
-use regrow_control::features::app::DeployError;
 use regrow_model::app::{Variables, secret_of};
 use regrow_model::key::Record;
 use regrow_model::limits::{SECRET_BYTES_MAX, VARIABLES_BYTES_MAX};

@@ -1,11 +1,11 @@
 use super::choice::{AppChoice, route};
 use clap::{Args, Subcommand};
 use regrow_api::wire::Applied;
+use regrow_app_planner::DeployDetails;
 use regrow_client::confirm::{can_ask, confirm};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Failure, print, print_json, say};
 use regrow_client::format;
-use regrow_control::features::app::DeployDetails;
 use regrow_model::Name;
 use serde_json::{Value, json};
 

@@ -3,10 +3,10 @@
 use super::deploy::app_file::{FolderApp, app_here};
 use super::deploy::project;
 use clap::Args;
+use regrow_app_planner::DeployDetails;
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure};
 use regrow_client::target::Target;
-use regrow_control::features::app::DeployDetails;
 use regrow_model::Name;
 
 #[expect(missing_docs, reason = "a comment here would replace the help of the commands that have this flag")]

@@ -4,13 +4,13 @@ use crate::wire::SiteResponse;
 use futures_util::future::join_all;
 use regrow_agent::Agent;
 use regrow_api::AgentError;
-use regrow_control::features::app::{Deploy, sites};
-use regrow_control::features::route;
+use regrow_app_planner::{Deploy, sites};
 use regrow_http::authority;
 use regrow_model::app::{App, Release, SiteRequest};
 use regrow_model::spec::CheckKind;
 use regrow_model::{Name, View};
 use regrow_node::visit_site;
+use regrow_scheduler::proxies;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -69,7 +69,7 @@ fn visits(view: &View, app: &Name, this_node: &Name) -> Option<Vec<Visit>> {
     let release = App::of(view, app)?.current();
     let settings = view.cluster.as_ref().map(|cluster| cluster.proxy.clone()).unwrap_or_default();
     let mut nodes = [this_node].into_iter().chain(view.nodes.keys());
-    let node = view.nodes.get(nodes.find(|node| route::runs_proxy(view, node) && !view.is_unreachable(node))?)?;
+    let node = view.nodes.get(nodes.find(|node| proxies::runs_proxy(view, node) && !view.is_unreachable(node))?)?;
     let fixed = settings.address.filter(|address| !address.is_unspecified());
     let address = fixed.map_or_else(|| node.address.clone(), |address| address.to_string());
     let visits = release.routes().filter(|(_, route)| route.maintenance.is_none()).filter_map(|(name, route)| {

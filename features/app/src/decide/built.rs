@@ -2,10 +2,10 @@
 
 use super::error::SourceError;
 use super::{ReadText, watch};
-use regrow_control::apply::Resolved;
 use regrow_model::Name;
 use regrow_model::app::{BuildRecord, BuiltImage, LAUNCHER, Tree, join};
 use regrow_model::spec::{Group, Provider, Spec};
+use regrow_plan::Resolved;
 use std::collections::BTreeSet;
 
 pub(super) fn connect(

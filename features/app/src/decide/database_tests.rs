@@ -1,12 +1,12 @@
 //! Databases from release to release. The records and the secrets come from the test, as from the feature `database`.
 
 use super::rollout_tests::Shop;
-use regrow_control::features::database::{DatabaseStatus, Registration, Request};
-use regrow_control::world::{id, name};
+use regrow_database_planner::{DatabaseStatus, Registration, Request};
 use regrow_model::database::{DatabaseReport, key_secret, login_secret};
 use regrow_model::key::Record;
 use regrow_model::secret::{Keyring, SealedValue};
 use regrow_model::spec::Engine;
+use regrow_scheduler::world::{id, name};
 use serde_json::{Value, json};
 
 impl Shop {
@@ -123,7 +123,7 @@ fn a_database_leaves_the_spec_only_with_a_confirmation() {
     shop.push_web("command: [v2]", "");
     assert!(shop.last().contains("it would stop the database db"), "{}", shop.last());
     assert_eq!(shop.variables_of_web()["DATABASE_URL"], URL);
-    shop.ask(regrow_control::features::app::Request::Retry);
+    shop.ask(regrow_app_planner::Request::Retry);
     shop.pass(120);
     assert_eq!(shop.variables_of_web(), json!({}), "{}", shop.last());
 }

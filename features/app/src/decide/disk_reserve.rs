@@ -134,7 +134,7 @@ fn bytes_per_inode(disk: Disk) -> Option<u64> {
 mod tests {
     use super::*;
     use regrow_control::doctor::resources::Capacity;
-    use regrow_control::world::name;
+    use regrow_scheduler::world::name;
 
     const MIB: u64 = 1 << 20;
 

@@ -49,10 +49,10 @@ mod written_tests;
 pub use error::SourceError;
 pub use spec_cache::SpecCache;
 
-use regrow_control::apply::Resolved;
-use regrow_control::features::app::ReleaseInputs;
+use regrow_app_planner::ReleaseInputs;
 use regrow_model::app::{AppSettings, CommitFile, CommitFiles, Privileges, Tree};
 use regrow_model::{Digest, Name, Ref};
+use regrow_plan::Resolved;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 

@@ -2,10 +2,10 @@
 
 use super::Build;
 use super::rollout_tests::{Shop, files};
-use regrow_control::features::app::{Deploy, DeployError, Request, is_of_preview};
-use regrow_control::world::name;
+use regrow_app_planner::{Deploy, DeployError, Request, is_of_preview};
 use regrow_model::app::{AppSettings, CommitId, SandboxChoice};
 use regrow_model::key::Record;
+use regrow_scheduler::world::name;
 use std::assert_matches;
 
 const SETTINGS: &str =

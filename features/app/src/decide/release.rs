@@ -1,9 +1,8 @@
 //! From a build to the release that follows the current one. An object that has not changed keeps its files.
 
 use super::{Build, pulled};
-use regrow_control::apply;
-use regrow_control::features::app::{Deploy, DeployError, ReleaseError, check_size, domains, variables};
-use regrow_control::features::database;
+use regrow_app_planner::{Deploy, DeployError, ReleaseError, check_size, domains, variables};
+use regrow_database_planner as database;
 use regrow_model::app::{Release, ReleaseObject, UsedFiles, Variables};
 use regrow_model::{Definition, Digest, Kind, Ref, desired};
 
@@ -92,7 +91,7 @@ impl Build {
             pulled::keep(&object.name, spec, deploy.current());
             let known = match old.map(|old| &old.definition) {
                 Some(Definition::Group { spec: old, pinned, .. }) if old.image == spec.image => pinned.as_ref(),
-                _ => spec.image.as_ref().and_then(|image| apply::pinned(deploy.view, &object.name, image)),
+                _ => spec.image.as_ref().and_then(|image| regrow_plan::pinned(deploy.view, &object.name, image)),
             };
             let is_newer = self.pulled_groups.contains(&object.name) && known.is_some() && known != pinned.as_ref();
             let is_updated = is_newer && pinned.as_ref().is_some_and(|newest| pulled::update(spec, newest));

@@ -1,10 +1,10 @@
 //! Shows that a release is whole: its command runs once and first, and its groups go back together.
 
 use super::rollout_tests::{Shop, files, spec};
-use regrow_control::features::app::{Progress, Request};
-use regrow_control::features::canary;
-use regrow_control::world::{Fate, id};
+use regrow_app_planner::{Progress, Request};
 use regrow_model::Digest;
+use regrow_scheduler::canary;
+use regrow_scheduler::world::{Fate, id};
 use std::collections::BTreeSet;
 use std::time::Duration;
 

@@ -1,13 +1,14 @@
 //! The planner with the group and instance planners, a repository in memory, and nodes that check out at once.
 
 use super::Build;
+use regrow_app_planner::{settings, *};
 use regrow_control::apply;
-use regrow_control::features::app::{settings, *};
-use regrow_control::world::{Fate, World, name};
 use regrow_model::app::App;
 use regrow_model::app::{Checkout, CommitFile, CommitFiles, CommitId, CommitInfo, FileSearch, Verdict};
 use regrow_model::limits::{COMMITS_KEPT, RELEASES_KEPT};
 use regrow_model::{Digest, Name};
+use regrow_scheduler::resize;
+use regrow_scheduler::world::{Fate, World, name};
 use std::assert_matches;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -45,8 +46,9 @@ pub(super) fn spec(web: &str, api: &str) -> String {
 
 impl Shop {
     pub(super) fn new(settings: &str) -> Shop {
-        let mut shop =
-            Shop { world: World::new(), commits: BTreeMap::new(), slow: BTreeSet::new(), written: BTreeSet::new() };
+        let mut world = World::new();
+        world.more_planners.push(regrow_app_planner::plan);
+        let mut shop = Shop { world, commits: BTreeMap::new(), slow: BTreeSet::new(), written: BTreeSet::new() };
         shop.world.broken.insert("broken".to_owned());
         shop.apply(settings, "").expect("applied");
         shop
@@ -99,7 +101,7 @@ impl Shop {
     fn scale(&mut self, group: &str, size: u32) {
         let cause = self.world.cause();
         self.world
-            .commit(apply::scale(&self.world.view, &name(&format!("shop-{group}")), size, &cause).expect("scaled"));
+            .commit(resize::scale(&self.world.view, &name(&format!("shop-{group}")), size, &cause).expect("scaled"));
     }
 
     /// Simulates the agents' tasks.
@@ -405,7 +407,7 @@ fn any_history_ends_at_a_healthy_commit() {
                     programs.push((web, api));
                     shop.push_files(files(&spec(web, api), &[]), draw(4) > 0);
                 }
-                2 => shop.world.kill(&regrow_control::world::id("shop-web-0")),
+                2 => shop.world.kill(&regrow_scheduler::world::id("shop-web-0")),
                 _ => shop.work(),
             }
             shop.world.round(|_| [Fate::Left, Fate::Lost, Fate::Done, Fate::Done][draw(4) as usize]);

@@ -1,7 +1,7 @@
 //! Resolves the keys `sandbox` of a spec, and refuses anything that would silently run outside the sandbox.
 
 use super::error::{SandboxConflict, SourceError};
-use regrow_control::features::app::{ReleaseInputs, variables};
+use regrow_app_planner::{ReleaseInputs, variables};
 use regrow_model::app::Tree;
 use regrow_model::data::names_file;
 use regrow_model::process::UNPRIVILEGED_USER;

@@ -1,11 +1,11 @@
 //! Local names, variables, domains and sizes, from release to release.
 
 use super::rollout_tests::{Shop, files};
-use regrow_control::features::app::{DeployError, Operation, Progress, Request};
-use regrow_control::world::name;
+use regrow_app_planner::{DeployError, Operation, Progress, Request};
 use regrow_model::Key;
 use regrow_model::app::{CommitId, CommitInfo, SettingsChange};
 use regrow_model::spec::{EnvironmentValue, Group};
+use regrow_scheduler::world::name;
 use serde_json::json;
 use std::assert_matches;
 

@@ -3,11 +3,12 @@
 use super::error::SourceError;
 use super::files::follow;
 use super::{ReadText, SpecCache, copy};
-use regrow_control::apply::{self, ResolveErrors, Resolved, SizeLimit};
-use regrow_control::features::app::ReleaseInputs;
+use regrow_app_planner::ReleaseInputs;
+use regrow_control::apply::{self, ResolveErrors, SizeLimit};
 use regrow_model::app::{Prefix, SandboxChoice, Source, Tree, TreeEntry};
 use regrow_model::spec::{self, Spec};
 use regrow_model::{Kind, Name, Ref};
+use regrow_plan::Resolved;
 use regrow_spec::names::{Naming, Resolver};
 use regrow_spec::{Diagnostic, SourceFile};
 use std::collections::BTreeMap;

@@ -2,7 +2,7 @@
 
 use super::rollout_tests::{Shop, files};
 use regrow_control::reconcile::Command;
-use regrow_control::world::name;
+use regrow_scheduler::world::name;
 
 const WEB: &str = "command: [a], domain: shop.test";
 

@@ -1,8 +1,8 @@
 //! Tests of which objects a changed file affects, where written paths go, and which commits are refused.
 
 use super::rollout_tests::{Shop, files};
-use regrow_control::world::name;
 use regrow_model::app::TreeEntry;
+use regrow_scheduler::world::name;
 
 #[test]
 fn a_file_touches_the_objects_that_watch_it() {

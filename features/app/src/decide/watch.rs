@@ -2,10 +2,10 @@
 
 use super::error::SourceError;
 use super::files::{follow, prefixes, secret_files};
-use regrow_control::apply::Resolved;
 use regrow_model::app::{LayerKind, Tree, TreeEntry, join};
 use regrow_model::spec::{self, CheckKind, Provider};
 use regrow_model::{Definition, Digest, Ref};
+use regrow_plan::Resolved;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Name prefixes of files in the top folder that no program reads. These files count only if the spec names them.

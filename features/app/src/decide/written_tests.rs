@@ -1,7 +1,7 @@
 //! Releases after the nodes have found files that the app has written.
 
 use super::rollout_tests::Shop;
-use regrow_control::features::app::Request;
+use regrow_app_planner::Request;
 
 fn shop_with_uploads() -> Shop {
     let mut shop = Shop::new("");

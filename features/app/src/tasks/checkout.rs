@@ -8,7 +8,7 @@ use crate::client::scan::TreeScan;
 use crate::client::working_folders::WorkingFolders;
 use crate::client::{DeployFolder, decrypt};
 use crate::context::{Context, Task};
-use regrow_control::features::app::{Deploy, Request};
+use regrow_app_planner::{Deploy, Request};
 use regrow_model::Digest;
 use regrow_model::app::{BuiltImage, Checkout, FileSearch, Tree, TreeEntry};
 use regrow_model::limits::TREE_BYTES_MAX;

@@ -5,7 +5,7 @@ use crate::client::pipe::blocking;
 use crate::context::Context;
 use regrow_agent::Ticker;
 use regrow_api::AgentError;
-use regrow_control::features::app::Deploy;
+use regrow_app_planner::Deploy;
 use regrow_model::{Digest, Name, View};
 use std::collections::BTreeSet;
 use std::path::PathBuf;

@@ -2,8 +2,8 @@
 
 use regrow_agent::{Agent, Ticker};
 use regrow_api::AgentError;
-use regrow_control::features::secret::{Request, variables};
 use regrow_control::reconcile::Command;
+use regrow_scheduler::secret::{Request, variables};
 use std::time::Duration;
 
 pub(crate) const PERIOD: Duration = Duration::from_secs(15);

@@ -5,7 +5,7 @@ use crate::client::{DeployFolder, FileError};
 use crate::context::Context;
 use crate::decide::written::{path_to_keep, serving_since};
 use regrow_agent::{Agent, Ticker};
-use regrow_control::features::app::Deploy;
+use regrow_app_planner::Deploy;
 use regrow_model::app::{App, Release, Rollout};
 use regrow_model::container::RunningContainer;
 use regrow_model::spec::{Provider, Volume};

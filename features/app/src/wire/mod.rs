@@ -3,13 +3,13 @@
 pub mod builds;
 
 use crate::decide::default_spec::Settings;
-use regrow_control::apply::Difference;
-use regrow_control::features::app::{Health, UploadSettings};
-use regrow_control::features::route::RouteStatus;
+use regrow_app_planner::{Health, UploadSettings};
 use regrow_model::app::{CommitId, Project};
 use regrow_model::database::DatabaseChange;
 use regrow_model::spec::Engine;
 use regrow_model::{Digest, Domain, Name, Time};
+use regrow_plan::Difference;
+use regrow_proxy_planner::RouteStatus;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};

@@ -15,8 +15,8 @@ use regrow_agent::Agent;
 use regrow_api::access::RequestContext;
 use regrow_api::mount::{Api, CrossOrigin, Dialect, Permission};
 use regrow_api::openapi::Route;
+use regrow_backup_planner::may_use_repository;
 use regrow_control::access::{Asked, Identity};
-use regrow_control::features::data_backup::may_use_repository;
 use regrow_model::{InstanceId, Name};
 use std::ops::RangeInclusive;
 

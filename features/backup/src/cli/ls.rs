@@ -1,10 +1,10 @@
 //! `regrow backup ls`.
 
 use super::wait;
+use regrow_backup_planner::{BackupListing, Selection};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Failure, plain, print, print_json, say};
 use regrow_client::format::columns;
-use regrow_control::features::data_backup::{BackupListing, Selection};
 use regrow_model::backup::{Integrity, ListedBackup, RestorePhase, short_id};
 use regrow_text::size;
 

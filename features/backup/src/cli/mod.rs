@@ -11,10 +11,10 @@ pub use recovery::{recovery_key, restore_awaited};
 pub use restore::time as parse_time;
 
 use clap::{Args, Subcommand};
+use regrow_app_planner::DeployDetails;
+use regrow_backup_planner::Selection;
 use regrow_client::exit::{Failure, print, print_json, say};
 use regrow_client::target::Target;
-use regrow_control::features::app::DeployDetails;
-use regrow_control::features::data_backup::Selection;
 use regrow_model::backup::BackupStep;
 use regrow_model::{Kind, Name};
 

@@ -3,11 +3,11 @@
 use super::wait;
 use crate::wire::BACKUPS;
 use regrow_api::wire::Applied;
+use regrow_backup_planner::restore::{MovePlan, MoveRequest, MoveSource};
+use regrow_backup_planner::{BackupListing, Selection};
 use regrow_client::confirm::{can_ask, confirm};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Failure, plain, print, say};
-use regrow_control::features::data_backup::restore::{MovePlan, MoveRequest, MoveSource};
-use regrow_control::features::data_backup::{BackupListing, Selection};
 use regrow_model::backup::{Restore, RestorePhase};
 use regrow_model::{InstanceId, Name, Revision};
 

@@ -3,10 +3,10 @@
 use super::{restore, wait};
 use crate::wire::BACKUPS;
 use regrow_api::wire::Applied;
+use regrow_backup_planner::restore::{RestorePlan, RestoreRequest};
+use regrow_backup_planner::{BackupListing, Selection};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, plain, say};
-use regrow_control::features::data_backup::restore::{RestorePlan, RestoreRequest};
-use regrow_control::features::data_backup::{BackupListing, Selection};
 use regrow_model::Name;
 use regrow_model::backup::short_id;
 use std::time::{Duration, Instant};

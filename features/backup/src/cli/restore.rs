@@ -5,14 +5,15 @@ use crate::wire::{BACKUPS, Download};
 use clap::Args;
 use jiff::tz::TimeZone;
 use regrow_api::wire::Applied;
+use regrow_backup_planner::restore::{RestorePlan, RestoreRequest};
+use regrow_backup_planner::{BackupListing, Selection};
 use regrow_client::confirm::{can_ask, confirm};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Failure, plain, print, print_json, say};
 use regrow_client::format::between;
-use regrow_control::features::data_backup::restore::{BackupChoice, RestorePlan, RestoreRequest};
-use regrow_control::features::data_backup::{BackupListing, Selection};
 use regrow_model::backup::{RestorePart, RestorePhase, short_id};
 use regrow_model::{Name, Time};
+use regrow_scheduler::data_slot::BackupChoice;
 use regrow_text::{counted, size};
 use std::path::PathBuf;
 

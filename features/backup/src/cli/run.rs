@@ -3,9 +3,9 @@
 use super::wait;
 use crate::wire::BACKUPS;
 use regrow_api::wire::Applied;
+use regrow_backup_planner::{BackupListing, DataBackupStatus, Selection};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Failure, plain, print, print_json, say};
-use regrow_control::features::data_backup::{BackupListing, DataBackupStatus, Selection};
 use regrow_model::backup::{BackupStep, short_id};
 use regrow_text::size;
 

@@ -1,9 +1,9 @@
 //! Reads the listing of backups until the leader has finished some work.
 
 use crate::wire::BACKUPS;
+use regrow_backup_planner::{BackupListing, Selection};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, say};
-use regrow_control::features::data_backup::{BackupListing, Selection};
 use regrow_model::Revision;
 use std::time::{Duration, Instant};
 

@@ -3,12 +3,13 @@
 use crate::error::OrderError;
 use crate::order::{RepositoryAccess, RepositoryServer};
 use regrow_agent::{Agent, other_agents};
-use regrow_control::features::data_backup::{self, Request};
+use regrow_backup_planner::Request;
 use regrow_control::reconcile::Command;
 use regrow_model::backup::{BackupPlace, RepositoryAddress};
 use regrow_model::secret::SealedValue;
 use regrow_model::spec::TextOrSecret;
 use regrow_model::{Name, View};
+use regrow_scheduler::data_slot;
 use regrow_text::Secret;
 use ring::hmac;
 use std::collections::BTreeMap;
@@ -79,7 +80,7 @@ async fn stored_key(agent: &Agent) -> Result<Option<SealedValue>, OrderError> {
 async fn target_environment(agent: &Agent) -> Result<BTreeMap<String, String>, OrderError> {
     let read = |view: &View| {
         let root = view.cluster.as_ref().map(|cluster| cluster.root.clone()).unwrap_or_default();
-        (data_backup::settings(view).environment, root)
+        (data_slot::settings(view).environment, root)
     };
     let (variables, root) = agent.inspect(move |reconciler| read(reconciler.view())).await?;
     let mut environment = BTreeMap::new();

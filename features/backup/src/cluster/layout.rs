@@ -1,6 +1,6 @@
 //! The files in a backup of the cluster. Later releases must read them.
 
-use regrow_control::features::data_backup::recovery::ClusterSummary;
+use regrow_backup_planner::recovery::ClusterSummary;
 use regrow_model::access::Revoked;
 use serde::{Deserialize, Serialize};
 

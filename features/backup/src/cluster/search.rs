@@ -1,7 +1,7 @@
 //! The search for a backup of a lost cluster, and its result.
 
 use super::layout::ClusterManifest;
-use regrow_control::features::data_backup::recovery::BackupLocation;
+use regrow_backup_planner::recovery::BackupLocation;
 use regrow_model::{InstanceId, Time};
 use serde::{Deserialize, Serialize};
 

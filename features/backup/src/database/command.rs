@@ -3,9 +3,9 @@
 use crate::client::room::DiskReserve;
 use crate::error::{OrderError, cannot};
 use regrow_agent::{Agent, task};
-use regrow_control::features::group::one_off::OneOff;
 use regrow_node::one_off::{Output, RunningCommand};
 use regrow_node::secrets::Mask;
+use regrow_scheduler::group::one_off::OneOff;
 use std::path::Path;
 use std::time::{Duration, Instant};
 use tokio::io::{AsyncWrite, AsyncWriteExt};

@@ -5,10 +5,10 @@ use crate::error::{OrderError, cannot};
 use crate::helper::file_time_now;
 use crate::order::{DataPaths, FileTime};
 use regrow_agent::Agent;
-use regrow_control::features::data_backup::method::Preparation;
-use regrow_control::features::group::one_off::OneOff;
+use regrow_backup_planner::method::Preparation;
 use regrow_model::backup::DatabaseFolder;
 use regrow_node::blocking;
+use regrow_scheduler::group::one_off::OneOff;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 

@@ -5,9 +5,9 @@
 use super::{Server, command};
 use crate::error::{OrderError, cannot};
 use regrow_agent::Agent;
-use regrow_control::features::group::one_off::OneOff;
 use regrow_model::backup::DatabaseFolder;
 use regrow_model::container::{Container, Mount};
+use regrow_scheduler::group::one_off::OneOff;
 use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};

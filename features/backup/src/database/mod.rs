@@ -11,10 +11,10 @@ mod find;
 pub(crate) mod load;
 pub(crate) mod managed;
 
-use regrow_control::features::group::one_off::OneOff;
 use regrow_model::Workload;
 use regrow_model::backup::{DatabaseEngine, DatabaseFolder};
 use regrow_model::container::Container;
+use regrow_scheduler::group::one_off::OneOff;
 use std::path::{Path, PathBuf};
 
 const SCRIPT: &str = include_str!("dump.sh");

@@ -9,9 +9,9 @@ use crate::database::dump::{FoundServer, FoundServers, Handling, running_databas
 use crate::database::{DUMP_FILE, DUMPS, SETTINGS};
 use crate::error::{OrderError, cannot};
 use crate::order::{Contents, CopyMode, DataPaths, FileTime, Outcome, TakenSnapshot};
-use regrow_control::features::data_backup::DataSource;
 use regrow_model::backup::BackupContent;
 use regrow_node::sandbox::DataTree;
+use regrow_scheduler::data_slot::DataSource;
 use regrow_sys::file::if_exists;
 use std::collections::BTreeSet;
 use std::fs::{self, File, Metadata, Permissions};

@@ -4,7 +4,7 @@ use crate::client::dispatch;
 use crate::error::{OrderError, RepositoryError, in_repository};
 use crate::order::Operation;
 use regrow_agent::Agent;
-use regrow_control::features::data_backup::cluster::{claim_repository, generation};
+use regrow_backup_planner::cluster::{claim_repository, generation};
 use regrow_model::Name;
 use regrow_model::backup::{BackupPlace, RepositoryAddress};
 use tokio::sync::Mutex;

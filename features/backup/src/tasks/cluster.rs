@@ -5,8 +5,8 @@ use crate::client::{access, dispatch};
 use crate::error::{OrderError, RepositoryError, in_repository};
 use crate::order::{Operation, Order, Outcome};
 use regrow_agent::Agent;
-use regrow_control::features::data_backup::cluster::ClusterStep;
-use regrow_control::features::data_backup::{Request, StepDetails, StepResult};
+use regrow_backup_planner::cluster::ClusterStep;
+use regrow_backup_planner::{Request, StepDetails, StepResult};
 use regrow_model::backup::{DataBackup, Integrity, Verification};
 use regrow_node::clock::now;
 

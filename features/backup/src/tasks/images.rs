@@ -4,10 +4,10 @@ use crate::client::dispatch;
 use crate::error::OrderError;
 use crate::order::Order;
 use regrow_agent::Agent;
-use regrow_control::features::data_backup::method;
-use regrow_control::features::group::one_off::OneOff;
+use regrow_backup_planner::method;
 use regrow_model::backup::Restore;
 use regrow_model::{Name, View};
+use regrow_scheduler::group::one_off::OneOff;
 
 /// Gets the images of the instances that will start on a node. Returns their containers.
 pub(super) async fn pull(agent: &Agent, restore: &Restore, node: &Name) -> Result<Vec<OneOff>, OrderError> {

@@ -6,10 +6,10 @@ use crate::error::OrderError;
 use crate::order::{CopyMode, FetchMode, Operation, TakenSnapshot};
 use futures_util::future::try_join_all;
 use regrow_agent::Agent;
-use regrow_control::features::data_backup::DataSlot;
-use regrow_control::features::data_backup::restore::source_of;
+use regrow_backup_planner::restore::source_of;
 use regrow_model::backup::{Restore, RestorePart};
 use regrow_node::clock::now;
+use regrow_scheduler::data_slot::DataSlot;
 use std::collections::BTreeSet;
 
 /// The result of the first pass for one part.

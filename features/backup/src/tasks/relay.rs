@@ -5,8 +5,8 @@ use crate::client::{access, dispatch};
 use crate::error::{OrderError, RepositoryError, in_repository};
 use crate::order::{Operation, Outcome};
 use regrow_agent::Agent;
-use regrow_control::features::data_backup::schedule::DueStep;
-use regrow_control::features::data_backup::{Relay, Request, TemporarySnapshot};
+use regrow_backup_planner::schedule::DueStep;
+use regrow_backup_planner::{Relay, Request, TemporarySnapshot};
 use regrow_model::Name;
 use regrow_model::backup::RepositoryAddress;
 

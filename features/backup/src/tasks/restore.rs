@@ -8,8 +8,8 @@ use crate::error::{OrderError, in_repository};
 use crate::order::{FetchMode, Operation, Order};
 use futures_util::future::try_join_all;
 use regrow_agent::Agent;
-use regrow_control::features::data_backup::restore::{RestoreProgress, RestoreWork, next_work};
-use regrow_control::features::data_backup::{Relay, Request, StepReport};
+use regrow_backup_planner::restore::{RestoreProgress, RestoreWork, next_work};
+use regrow_backup_planner::{Relay, Request, StepReport};
 use regrow_model::backup::{BackupPlace, BackupStep, Restore, RestorePart};
 use regrow_model::{CauseId, Name, View};
 

@@ -5,8 +5,9 @@ use crate::client::{access, dispatch};
 use crate::error::OrderError;
 use crate::order::{CopyMode, Operation, Order, Outcome, TakenSnapshot};
 use regrow_agent::Agent;
-use regrow_control::features::data_backup::{DataSlot, Request, TemporarySnapshot};
+use regrow_backup_planner::{Request, TemporarySnapshot};
 use regrow_model::backup::{BackupContent, DatabaseFolder, RepositoryAddress};
+use regrow_scheduler::data_slot::DataSlot;
 use std::path::{Component, Path};
 
 const SNAPSHOT_ID_LENGTH: usize = 64;

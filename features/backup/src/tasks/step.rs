@@ -6,10 +6,11 @@ use crate::error::{RepositoryError, in_repository};
 use crate::order::Operation;
 use regrow_agent::Agent;
 use regrow_backoff::Backoff;
-use regrow_control::features::data_backup::schedule::DueStep;
-use regrow_control::features::data_backup::{DataSlot, Request, StepDetails, StepReport, StepResult};
+use regrow_backup_planner::schedule::DueStep;
+use regrow_backup_planner::{Request, StepDetails, StepReport, StepResult};
 use regrow_model::Name;
 use regrow_model::backup::{BackupStep, RepositoryAddress};
+use regrow_scheduler::data_slot::DataSlot;
 
 /// The pauses before a result is offered to the store again.
 pub(super) const RECORD_RETRY: Backoff = Backoff::secs(1, 10);

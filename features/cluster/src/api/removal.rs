@@ -11,12 +11,12 @@ use regrow_agent::{expulsion, issued};
 use regrow_api::AgentError;
 use regrow_api::mount::{Query, name, read};
 use regrow_client::keys::{CA_KEY, CA_OLD_KEY, revocation};
-use regrow_control::apply::node_goal;
-use regrow_control::features::registry::{Operation, Request};
 use regrow_control::reconcile::Command;
 use regrow_model::CauseId;
 use regrow_model::desired::NodeGoal;
 use regrow_node::clock::now;
+use regrow_scheduler::node_goal::node_goal;
+use regrow_scheduler::registry::{Operation, Request};
 
 /// Makes a node that may stop erase the authority's key, if that is shared and another node has it.
 /// Answers whether it is without the key.

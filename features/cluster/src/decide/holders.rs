@@ -1,8 +1,8 @@
 //! Which nodes hold the authority's key.
 
-use regrow_control::features::store::is_of_group;
 use regrow_model::desired::NodeGoal;
 use regrow_model::{Name, View};
+use regrow_scheduler::store::is_of_group;
 
 /// So many nodes hold the key while one node has the store.
 const HOLDERS: usize = 3;

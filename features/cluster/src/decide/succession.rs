@@ -1,6 +1,6 @@
 //! Gives the machines of `cluster restore` the names of the lost nodes.
 
-use regrow_control::features::data_backup::recovery::OldNode;
+use regrow_backup_planner::recovery::OldNode;
 use regrow_model::Name;
 use std::collections::BTreeMap;
 

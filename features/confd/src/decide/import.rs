@@ -2,7 +2,7 @@
 
 use super::keys::join;
 use super::resource::Resource;
-use regrow_control::features::template;
+use regrow_control::template;
 use regrow_model::Name;
 use regrow_model::spec::Language;
 use serde_json::{Value, json};

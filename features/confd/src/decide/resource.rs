@@ -1,7 +1,7 @@
 //! A file of `conf.d`.
 
 use super::keys::{Values, join};
-use regrow_control::features::template::{self, RenderedSet};
+use regrow_control::template::{self, RenderedSet};
 use regrow_model::lookup::Lookup;
 use regrow_model::view::{Local, UserKey};
 use regrow_model::{CauseId, Entry, Name, Revision, Time, View, desired, spec};

@@ -6,12 +6,12 @@ use super::{coordinate, health, operator, wire};
 use axum::http::StatusCode;
 use axum::response::IntoResponse;
 use regrow_api::mount::lines;
-use regrow_control::features::registry::{AGENT_CHECK, Catalog, Endpoint, Origin, SERVERS};
 use regrow_control::reconcile::Command;
 use regrow_gossip::{Input, Member, Status};
 use regrow_model::desired::NodeGoal;
 use regrow_model::registry::Health;
 use regrow_model::{Digest, Name};
+use regrow_scheduler::registry::{AGENT_CHECK, Catalog, Endpoint, Origin, SERVERS};
 use serde_json::{Value, json};
 use tokio::sync::broadcast::error::RecvError;
 

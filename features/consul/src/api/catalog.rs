@@ -3,8 +3,8 @@
 use super::call::{Call, json};
 use super::error::Result;
 use super::{coordinate, wire};
-use regrow_control::features::registry::{Catalog, Endpoint, Node};
 use regrow_model::registry::Registration;
+use regrow_scheduler::registry::{Catalog, Endpoint, Node};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -4,8 +4,8 @@ use super::call::Call;
 use super::catalog::of_service;
 use super::error::Result;
 use super::{coordinate, wire};
-use regrow_control::features::registry::Catalog;
 use regrow_model::registry::Health;
+use regrow_scheduler::registry::Catalog;
 use serde_json::Value;
 
 pub(super) async fn service(call: Call) -> Result {

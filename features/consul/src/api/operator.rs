@@ -10,9 +10,9 @@ use crate::registrations::fields::Fields;
 use axum::body::Bytes;
 use axum::http::{Method, StatusCode};
 use axum::response::IntoResponse;
-use regrow_control::features::registry::{Endpoint, SERVERS};
 use regrow_gossip::KeyOp;
 use regrow_gossip::wire::Key;
+use regrow_scheduler::registry::{Endpoint, SERVERS};
 use serde_json::{Value, json};
 
 /// Empty while the store does not answer.

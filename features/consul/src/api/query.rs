@@ -6,9 +6,9 @@ use super::{coordinate, wire};
 use crate::registrations::definition::IGNORED;
 use crate::registrations::fields::Fields;
 use axum::body::Bytes;
-use regrow_control::features::registry::template_pattern;
 use regrow_model::key::{Key, QUERIES, Record};
 use regrow_model::registry::{Id, PreparedQuery};
+use regrow_scheduler::registry::template_pattern;
 use regrow_store::{
     Compare, CompareOp, CompareTarget, DeleteRangeRequest, Op, PutRequest, Revision, TxnRequest, prefix_end,
 };

@@ -8,8 +8,8 @@ use axum::body::Bytes;
 use axum::http::StatusCode;
 use regrow_api::access::Target;
 use regrow_control::access::REGISTER_SOME;
-use regrow_control::features::registry::{Operation, Request};
 use regrow_model::registry::{Health, Id};
+use regrow_scheduler::registry::{Operation, Request};
 
 pub(super) async fn service(call: Call, body: Bytes) -> Result<()> {
     let (definitions, replace_checks) = (definition::service(&body)?, call.flag("replace-existing-checks")?);

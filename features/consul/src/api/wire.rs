@@ -1,9 +1,9 @@
 //! Nodes, services and checks in the shapes of Consul's API.
 
 use super::call::Call;
-use regrow_control::features::registry::{Endpoint, Node};
 use regrow_control::status::HIDDEN;
 use regrow_model::registry::{Check, Id};
+use regrow_scheduler::registry::{Endpoint, Node};
 use serde_json::{Value, json};
 
 /// 16 bytes, written as a UUID.

@@ -6,10 +6,10 @@ use hickory_proto::op::{Edns, Header, Message, MessageType, Metadata, OpCode, Qu
 use hickory_proto::rr::{DNSClass, Name, RData, Record, RecordType};
 use hickory_proto::serialize::binary::BinDecodable;
 use regrow_agent::config::dns::{AMPLIFICATION_MAX, DnsConfig};
-use regrow_control::features::registry::Catalog;
 use regrow_control::workers::Lookup;
 use regrow_model::Revision;
 use regrow_model::registry::Id;
+use regrow_scheduler::registry::Catalog;
 use std::collections::{HashMap, HashSet};
 use std::net::IpAddr;
 use std::pin::Pin;

@@ -3,10 +3,10 @@ use super::responder::{Reply, Responder, Transport};
 use hickory_proto::op::{Edns, Message, Query, ResponseCode};
 use hickory_proto::rr::{Name, RecordType};
 use regrow_agent::config::dns::{AMPLIFICATION_MAX, DnsConfig};
-use regrow_control::features::registry::Catalog;
 use regrow_model::key::Record;
 use regrow_model::registry::{Check, Health, Host, Id, RegisteredNode, Registration};
 use regrow_model::{Revision, View};
+use regrow_scheduler::registry::Catalog;
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 

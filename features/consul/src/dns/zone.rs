@@ -3,9 +3,9 @@
 use hickory_proto::rr::rdata::{CNAME, NS, PTR, SOA, SRV, TXT};
 use hickory_proto::rr::{Name, RData, RecordType};
 use regrow_agent::config::dns::DnsConfig;
-use regrow_control::features::registry::{Catalog, Endpoint, Node};
 use regrow_control::workers::Lookup;
 use regrow_model::registry::{Health, Id};
+use regrow_scheduler::registry::{Catalog, Endpoint, Node};
 use std::collections::{HashMap, HashSet};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 

@@ -2,11 +2,11 @@
 
 use super::definition::IGNORED;
 use super::fields::{self, Fields};
-use regrow_control::features::registry::Definitions;
 use regrow_model::duration::Span;
 use regrow_model::limits::CHECK_INTERVAL_MIN;
 use regrow_model::registry::{Check, Definition, Health, Id, Probe, TlsHandshake};
 use regrow_model::spec::protocol::{Grpc, HttpRequest, Protocol};
+use regrow_scheduler::registry::Definitions;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 

@@ -2,8 +2,8 @@
 
 use super::check;
 use super::fields::{self, Fields};
-use regrow_control::features::registry::{Definitions, Operation, Request};
 use regrow_model::registry::{Host, Id, Registration, Weights};
+use regrow_scheduler::registry::{Definitions, Operation, Request};
 use serde_json::{Map, Value, json};
 
 /// Keys that mean nothing here, and that clients send.

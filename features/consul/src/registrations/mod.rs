@@ -13,9 +13,9 @@ use regrow_api::access::{RequestContext, Target};
 use regrow_api::mount::not_found;
 use regrow_api::wire::Refusal;
 use regrow_control::access::{Access, Asked, REGISTER, REGISTER_SOME};
-use regrow_control::features::registry::{Catalog, Definitions, Operation, Origin, Reach, Request};
 use regrow_model::Kind;
 use regrow_model::registry::{Id, Registration};
+use regrow_scheduler::registry::{Catalog, Definitions, Operation, Origin, Reach, Request};
 use std::sync::Arc;
 use tokio::sync::watch;
 

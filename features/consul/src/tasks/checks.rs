@@ -4,11 +4,11 @@ use crate::RegistryApi;
 use regrow_agent::Ticker;
 use regrow_agent::task::TaskSet;
 
-use regrow_control::features::registry::{Catalog, CheckRef, Operation, Request, Streak, target_inputs, targets};
 use regrow_model::Digest;
 use regrow_model::limits::truncated_output;
 use regrow_model::registry::{Definition, Health, Id, Probe};
 use regrow_node::Prober;
+use regrow_scheduler::registry::{Catalog, CheckRef, Operation, Request, Streak, target_inputs, targets};
 use regrow_sys::lock;
 use std::collections::BTreeMap;
 use std::sync::Arc;

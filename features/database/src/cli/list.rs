@@ -1,8 +1,8 @@
 use clap::Args;
+use regrow_app_planner::{DeployDetails, Progress};
 use regrow_client::clock::now;
 use regrow_client::exit::{Failure, plain, print, print_json};
-use regrow_control::features::app::{DeployDetails, Progress};
-use regrow_control::features::database::{DatabaseInstallation, DatabaseStatus};
+use regrow_database_planner::{DatabaseInstallation, DatabaseStatus};
 use regrow_model::Time;
 use regrow_model::spec::Engine;
 use regrow_text::counted;

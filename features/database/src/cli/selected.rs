@@ -3,11 +3,11 @@
 use crate::operation::Operation;
 use regrow_app::cli::change_settings;
 use regrow_app::wire::NewChange;
+use regrow_app_planner::DeployDetails;
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure};
 use regrow_client::target::Target;
-use regrow_control::features::app::DeployDetails;
-use regrow_control::features::database::DatabaseStatus;
+use regrow_database_planner::DatabaseStatus;
 use regrow_model::database::DatabaseChange;
 use regrow_model::spec::Engine;
 use regrow_model::{InstanceId, Name};

@@ -73,7 +73,7 @@ impl Settings {
             neighbours: view.assignments_of(name).map(on_node).collect(),
             members_folder: group.data.first()?.clone(),
             archive: Archive::of(view, name, record),
-            verify_every: regrow_control::features::data_backup::settings(view).verify_every,
+            verify_every: regrow_scheduler::data_slot::settings(view).verify_every,
             login,
             logins,
             extensions: newest.declared.extensions.clone(),

@@ -69,10 +69,10 @@ fn is_whole(view: &View, database: &AppDatabase) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use regrow_control::world::{World, id, name};
     use regrow_model::app::{CommitId, CommitInfo, Current, DeployState, Release, SettingsChange, Verdict};
     use regrow_model::key::Record;
     use regrow_model::{desired, observed};
+    use regrow_scheduler::world::{World, id, name};
     use serde_json::json;
 
     const SECOND: Duration = Duration::from_secs(1);

@@ -74,8 +74,8 @@ fn all_copies_gone_since(view: &View, slot: &InstanceId, lost_at: Time) -> Optio
 #[cfg(test)]
 mod tests {
     use super::*;
-    use regrow_control::world::{World, id, name};
     use regrow_model::key::Record;
+    use regrow_scheduler::world::{World, id, name};
     use serde_json::{Value, json};
 
     const ARCHIVE: &str = "db-archive-0";

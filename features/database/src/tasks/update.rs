@@ -4,7 +4,7 @@ use crate::decide::update::{self, DueUpdate};
 use crate::install::recipe::Recipe;
 use regrow_agent::{Agent, Ticker};
 use regrow_api::AgentError;
-use regrow_control::features::app::Operation;
+use regrow_app_planner::Operation;
 use regrow_control::reconcile::Command;
 use regrow_model::CauseId;
 use regrow_model::app::{CommitId, CommitInfo, SettingsChange};

@@ -3,8 +3,8 @@ use clap::Args;
 use regrow_client::confirm::{can_ask, confirm};
 use regrow_client::exit::{Code, Failure, plain, print, print_json, say};
 use regrow_client::target::Target;
-use regrow_control::features::machines::MachineGroupStatus;
 use regrow_control::status::Status;
+use regrow_ec2_planner::machines::MachineGroupStatus;
 use std::num::NonZeroUsize;
 use tokio::runtime::Handle;
 

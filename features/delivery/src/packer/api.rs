@@ -3,7 +3,7 @@
 use regrow_aws::{AwsError, Client, Element, Service};
 use regrow_backoff::Backoff;
 use regrow_build::error::{Error, Result};
-use regrow_control::features::machines::CloudErrorKind;
+use regrow_ec2_planner::machines::CloudErrorKind;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 

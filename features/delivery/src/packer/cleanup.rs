@@ -8,7 +8,7 @@ use super::builder::Builder;
 use regrow_aws::{AwsError, Client, Identity};
 use regrow_build::error::{Cannot, Error, Result};
 use regrow_build::{program, say, tree};
-use regrow_control::features::machines::CloudErrorKind;
+use regrow_ec2_planner::machines::CloudErrorKind;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::os::unix::process::CommandExt;

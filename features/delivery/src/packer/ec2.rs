@@ -8,7 +8,7 @@ use base64::Engine;
 use regrow_aws::{AwsError, Element, Service};
 use regrow_build::error::{Cannot, Error, Result};
 use regrow_build::{Scratch, program};
-use regrow_control::features::machines::CloudErrorKind;
+use regrow_ec2_planner::machines::CloudErrorKind;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 

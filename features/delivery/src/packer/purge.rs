@@ -3,7 +3,7 @@
 use super::api::{Api, pairs, snapshots, state, text};
 use regrow_aws::{Client, Element, IamPolicy, LaunchTemplate};
 use regrow_build::error::{Error, Result};
-use regrow_control::features::machines::MachineGroupStatus;
+use regrow_ec2_planner::machines::MachineGroupStatus;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 

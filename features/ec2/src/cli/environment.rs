@@ -6,8 +6,8 @@ use clap::Args;
 use regrow_backoff::Backoff;
 use regrow_client::connection::Client;
 use regrow_client::exit::{Failure, say};
-use regrow_control::features::machines::{CloudError, CloudErrorKind};
 use regrow_control::status::Status;
+use regrow_ec2_planner::machines::{CloudError, CloudErrorKind};
 use regrow_model::Name;
 
 const RETRY: Backoff = Backoff::secs(1, 10);

@@ -4,7 +4,7 @@ use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, print, print_json, say};
 use regrow_client::format;
 use regrow_client::target::Target;
-use regrow_control::features::pool::{AddressStatus, PoolStatus};
+use regrow_ec2_planner::pool::{AddressStatus, PoolStatus};
 use regrow_model::Name;
 use regrow_model::pool::ClaimPhase;
 use std::time::{Duration, Instant};

@@ -2,8 +2,8 @@
 
 use super::{Ec2, Parameters};
 use regrow_aws::{Element, Service};
-use regrow_control::features::machines::CloudError;
-use regrow_control::features::pool::{ElasticIp, Step, Survey};
+use regrow_ec2_planner::machines::CloudError;
+use regrow_ec2_planner::pool::{ElasticIp, Step, Survey};
 use std::net::IpAddr;
 
 /// Most values of one filter.

@@ -6,7 +6,7 @@ use crate::policy::{CLUSTER_TAG, GROUP_TAG};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use regrow_aws::{Element, LaunchTemplate, Service};
-use regrow_control::features::machines::{CloudError, Instance, InstanceState, user_data};
+use regrow_ec2_planner::machines::{CloudError, Instance, InstanceState, user_data};
 use regrow_model::Name;
 use regrow_model::machines::{MachineGroupState, Market};
 use regrow_text::Secret;

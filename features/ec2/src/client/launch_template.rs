@@ -2,7 +2,7 @@
 
 use super::{Ec2, Parameters};
 use regrow_aws::{Element, LaunchTemplate, Service};
-use regrow_control::features::machines::{CloudError, CloudErrorKind};
+use regrow_ec2_planner::machines::{CloudError, CloudErrorKind};
 
 /// The settings of a network interface that hold in any subnet.
 const INTERFACE_SETTINGS: [&str; 12] = [

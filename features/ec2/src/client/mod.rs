@@ -17,7 +17,7 @@ mod targets;
 pub use notice::notice;
 
 use regrow_aws::{Client, Element, Service};
-use regrow_control::features::machines::{CloudError, CloudErrorKind};
+use regrow_ec2_planner::machines::{CloudError, CloudErrorKind};
 
 /// EC2 in one region.
 #[derive(Clone)]

@@ -2,7 +2,7 @@
 
 use super::{Ec2, Parameters};
 use regrow_aws::{Element, Service};
-use regrow_control::features::machines::CloudError;
+use regrow_ec2_planner::machines::CloudError;
 use regrow_model::Time;
 use regrow_model::price::Price;
 use std::collections::BTreeMap;

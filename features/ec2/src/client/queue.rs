@@ -3,7 +3,7 @@
 use super::notice::{WARNING, time_of};
 use super::{Ec2, Parameters};
 use regrow_aws::{Element, Service};
-use regrow_control::features::machines::{CloudError, QueueMessage};
+use regrow_ec2_planner::machines::{CloudError, QueueMessage};
 use regrow_model::Time;
 use regrow_model::machines::Notice;
 use serde_json::Value;

@@ -5,7 +5,7 @@ use super::launch_template::{with_network, with_template};
 use super::{Ec2, Parameters, incomplete};
 use crate::policy::CLUSTER_TAG;
 use regrow_aws::{AwsError, Element, LaunchTemplate, Service};
-use regrow_control::features::machines::{CloudError, CloudErrorKind};
+use regrow_ec2_planner::machines::{CloudError, CloudErrorKind};
 use regrow_model::{Digest, Name};
 use serde::Serialize;
 

@@ -2,7 +2,7 @@
 
 use super::{Ec2, Parameters};
 use regrow_aws::{Element, Service};
-use regrow_control::features::machines::{CloudError, InstanceStatus};
+use regrow_ec2_planner::machines::{CloudError, InstanceStatus};
 use std::collections::BTreeMap;
 
 /// Only `impaired` counts: a check is `initializing` for minutes, and has `insufficient-data` when EC2 itself has trouble.

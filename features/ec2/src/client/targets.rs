@@ -2,7 +2,7 @@
 
 use super::{Ec2, Parameters};
 use regrow_aws::{Element, Service};
-use regrow_control::features::machines::{CloudError, TargetHealth};
+use regrow_ec2_planner::machines::{CloudError, TargetHealth};
 use std::collections::BTreeMap;
 
 impl Ec2 {

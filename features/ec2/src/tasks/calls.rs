@@ -3,8 +3,8 @@
 use crate::client::{Ec2, prometheus};
 use regrow_agent::Agent;
 use regrow_api::AgentError;
-use regrow_control::features::job::order::RunRequest;
-use regrow_control::features::machines::{Call, CloudError, CloudErrorKind, Reply, hook_parameters};
+use regrow_control::job::order::RunRequest;
+use regrow_ec2_planner::machines::{BootJob, Call, CloudError, CloudErrorKind, Reply, hook_parameters};
 use regrow_jobs::api::Jobs;
 use regrow_model::Name;
 use regrow_model::machines::MachineGroupState;
@@ -70,9 +70,9 @@ impl Caller {
     }
 
     /// The run has the machine's name as its key, so that submitting it again finds the first one.
-    async fn set_up(&self, name: &Name) -> Result<Option<Result<(), String>>, AgentError> {
+    async fn set_up(&self, name: &Name) -> Result<BootJob, AgentError> {
         let machine = &self.state.machines[name];
-        let Some(hook) = &self.state.spec().hooks.on_boot else { return Ok(Some(Ok(()))) };
+        let Some(hook) = &self.state.spec().hooks.on_boot else { return Ok(BootJob::Succeeded) };
         let (by, deadline) = (format!("hook/{name}"), machine.since.after(hook.within.0));
         let parameters = hook_parameters(hook, &self.group, name, machine);
         let request =
@@ -80,16 +80,16 @@ impl Caller {
         let id = match self.jobs.submit(hook.job.clone(), request, by.clone()).await {
             Ok(id) => id,
             Err(error @ AgentError::Unavailable(_)) => return Err(error),
-            Err(refusal) => return Ok(Some(Err(refusal.to_string()))),
+            Err(refusal) => return Ok(BootJob::Failed(refusal.to_string())),
         };
         Ok(match self.jobs.run(id.clone()).await? {
-            Some(run) if run.state == State::Succeeded => Some(Ok(())),
-            Some(run) if run.state.is_final() => Some(Err(format!("run {id}: {}, {}", run.state, run.why))),
+            Some(run) if run.state == State::Succeeded => BootJob::Succeeded,
+            Some(run) if run.state.is_final() => BootJob::Failed(format!("run {id}: {}, {}", run.state, run.why)),
             _ if now() > deadline => {
                 self.jobs.cancel(id.clone(), by).await?;
-                Some(Err(format!("run {id} has not ended within {}", hook.within)))
+                BootJob::Failed(format!("run {id} has not ended within {}", hook.within))
             }
-            _ => None,
+            _ => BootJob::Running,
         })
     }
 }

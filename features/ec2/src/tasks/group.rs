@@ -5,8 +5,8 @@ use crate::client::Ec2;
 use regrow_agent::Agent;
 use regrow_agent::task::TaskSet;
 
-use regrow_control::features::machines::{Controller, GroupView, Request};
 use regrow_control::reconcile::Command;
+use regrow_ec2_planner::machines::{Controller, GroupView, Request};
 use regrow_jobs::api::Jobs;
 use regrow_model::Name;
 use regrow_node::clock::now;

@@ -2,8 +2,8 @@
 
 use regrow_agent::{Agent, Ticker};
 use regrow_aws::Metadata;
-use regrow_control::features::machines::{Request, watches_notices};
 use regrow_control::reconcile::Command;
+use regrow_ec2_planner::machines::{Request, watches_notices};
 use regrow_model::machines::Notice;
 use regrow_node::clock::now;
 use std::time::Duration;

@@ -6,7 +6,7 @@ use regrow_app::client::blobs::Blobs;
 use regrow_app::client::pipe::blocking;
 use regrow_app::decide::default_spec::Settings;
 use regrow_app::decide::files::classify;
-use regrow_control::features::app::{Deploy, ReleaseInputs};
+use regrow_app_planner::{Deploy, ReleaseInputs};
 use regrow_model::Digest;
 use regrow_model::app::{CommitId, Privilege, Tree, TreeEntry};
 use regrow_node::child::{Leftovers, Running, Stream};

@@ -5,7 +5,7 @@
 
 use super::{GitError, Remote};
 use regrow_app::client::cannot;
-use regrow_control::features::app::Fetched;
+use regrow_app_planner::Fetched;
 use regrow_model::app::{CommitId, CommitInfo, is_ref_name};
 use regrow_model::limits::COMMITS_KEPT;
 use regrow_node::program::{self, LOCAL_TIMEOUT};

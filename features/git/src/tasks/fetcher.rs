@@ -3,7 +3,7 @@
 use crate::Repositories;
 use crate::client::GitError;
 use regrow_app::context::Task;
-use regrow_control::features::app::{Deploy, Fetched, Reason, Request};
+use regrow_app_planner::{Deploy, Fetched, Reason, Request};
 use regrow_model::app::{App, CommitId};
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -2,8 +2,8 @@
 
 use crate::client::forge::{StatusError, Statuses};
 use regrow_app::context::{Context, Task};
+use regrow_app_planner::{Deploy, Request};
 use regrow_backoff::Backoff;
-use regrow_control::features::app::{Deploy, Request};
 use regrow_model::Name;
 use regrow_model::app::App;
 use regrow_model::app::Commit;

@@ -6,7 +6,7 @@ use regrow_api::access::RequestContext;
 use regrow_api::mount::not_found;
 use regrow_api::wire::Refusal;
 use regrow_control::access::{Access, Asked};
-use regrow_control::features::job::order::RunRequest;
+use regrow_control::job::order::RunRequest;
 use regrow_model::run::Run;
 use regrow_model::spec::Job;
 use regrow_model::{Kind, Name, RunId};

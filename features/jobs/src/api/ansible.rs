@@ -34,7 +34,7 @@ use regrow_api::mount::{Api, CrossOrigin, Permission, is_json, read, usage};
 use regrow_api::openapi::{JSON, Route, Shape};
 use regrow_api::wire::{Refusal, RefusalKind};
 use regrow_control::access::{Access, Asked};
-use regrow_control::features::job::order::RunRequest;
+use regrow_control::job::order::RunRequest;
 use regrow_model::limits::PARAMETER_BYTES_MAX;
 use regrow_model::run::{Recap, State as RunState};
 use regrow_model::{Kind, Name};

@@ -11,7 +11,7 @@ pub mod webhooks;
 
 use crate::wire::{LogPiece, RetryRequest, RunsQuery, ScheduleLine};
 use regrow_api::{AgentError, BoxFuture};
-use regrow_control::features::job::order::RunRequest;
+use regrow_control::job::order::RunRequest;
 use regrow_model::run::{Run, Worker};
 use regrow_model::spec::Job;
 use regrow_model::{Name, RunId};

@@ -7,7 +7,7 @@ use regrow_api::mount::usage;
 use regrow_api::wire::Refusal;
 
 use regrow_agent::api::pools;
-use regrow_control::features::pool::Request;
+use regrow_ec2_planner::pool::Request;
 use regrow_model::Name;
 use regrow_model::pool::ClaimPhase;
 use regrow_model::run::{Recap, State};

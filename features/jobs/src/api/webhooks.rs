@@ -29,7 +29,7 @@ use regrow_api::openapi::{JSON, Route, Shape};
 use regrow_api::signature::is_hmac;
 use regrow_api::wire::{Refusal, RefusalKind};
 use regrow_control::access::Asked;
-use regrow_control::features::job::order::RunRequest;
+use regrow_control::job::order::RunRequest;
 use regrow_model::Name;
 use serde_json::Value;
 use std::collections::BTreeMap;

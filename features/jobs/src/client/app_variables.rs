@@ -2,7 +2,6 @@
 
 use regrow_agent::Agent;
 use regrow_api::AgentError;
-use regrow_control::features::network::Addresses;
 use regrow_model::observed::WorldError;
 use regrow_model::run::{Order, Run};
 use regrow_model::sandbox::AppTraffic;
@@ -10,6 +9,7 @@ use regrow_model::spec::command::expand;
 use regrow_model::spec::{self, LinkVariable, inline_secret};
 use regrow_node::sandbox::FirewallLease;
 use regrow_node::secrets::encoded;
+use regrow_scheduler::network::Addresses;
 use regrow_text::Secret;
 use std::borrow::Cow;
 use std::collections::BTreeMap;

@@ -21,7 +21,7 @@ mod ssh;
 
 use folder::Folder;
 use process::{Ended, StopConditions};
-use regrow_control::features::job::policy::{End, Halt};
+use regrow_control::job::policy::{End, Halt};
 use regrow_model::Name;
 use regrow_model::observed::WorldError;
 use regrow_model::run::{Line, Recap, Run, RunEvent, RunResult, State, StepState, Task};

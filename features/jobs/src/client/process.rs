@@ -2,7 +2,7 @@
 
 use super::limits::{DRAIN_WAIT_MAX, HELD_MAX, LINE_BYTES_MAX, READ_BYTES, WHY_BYTES_MAX};
 use super::sink::{Lines, Sink};
-use regrow_control::features::job::policy::Halt;
+use regrow_control::job::policy::Halt;
 use regrow_model::run::{Line, Stream};
 use regrow_node::supervisor;
 use std::collections::BTreeMap;

@@ -1,7 +1,7 @@
 //! The cluster as the loop sees it, for the tender and for the API of jobs.
 
 use regrow_agent::{Agent, Ticker};
-use regrow_control::features::job::order::{self, OrderError, RunRequest};
+use regrow_control::job::order::{self, OrderError, RunRequest};
 use regrow_model::run::Order;
 use regrow_model::{Entry, Name, Standing, View, desired};
 use regrow_queue::BoxFuture;

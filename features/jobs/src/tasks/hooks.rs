@@ -6,12 +6,12 @@ use super::cluster;
 use regrow_sys::error::with_causes;
 
 use regrow_agent::{Agent, Memo, Ticker};
-use regrow_control::features::instance::{Wanted, has_hooks};
-use regrow_control::features::job::order::{self, OrderError, RunRequest};
+use regrow_control::job::order::{self, OrderError, RunRequest};
 use regrow_model::run::{Order, State};
 use regrow_model::{Name, Observation, RunId, Time, View};
 use regrow_node::clock::now;
 use regrow_queue::{Error, Queue, Submission, tend};
+use regrow_scheduler::instance::{Wanted, has_hooks};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 

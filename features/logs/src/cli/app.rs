@@ -1,8 +1,8 @@
 //! Reads the name in `regrow logs` as one of an app.
 
 use super::Logs;
+use regrow_app_planner::DeployDetails;
 use regrow_client::exit::{Code, Failure, say};
-use regrow_control::features::app::DeployDetails;
 use regrow_model::{Kind, Name};
 
 impl Logs {

@@ -3,10 +3,10 @@
 //! Source: iptables-extensions(8), and Docker's "Packet filtering and firewalls".
 
 use super::chains::{Chain, DOCKER_HOOK, Rules};
-use regrow_control::features::network::{NetworkSnapshot, NodeRouting};
 use regrow_model::Workload;
 use regrow_model::link::{NAMED, PORT, ROUTED};
 use regrow_model::spec::Ports;
+use regrow_scheduler::network::{NetworkSnapshot, NodeRouting};
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 

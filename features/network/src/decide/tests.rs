@@ -3,9 +3,9 @@
 use super::chains::{Chain, Rules, SavedRules, removal};
 use super::firewall::{self, closed_tables, moved};
 use super::wireguard::{Config, collides};
-use regrow_control::features::network::{NetworkSnapshot, NodeRouting};
 use regrow_model::link::{ContainerAddress, LinkPorts, ServiceLink, instance_address, routed_address};
 use regrow_model::{InstanceId, Name, Revision, View};
+use regrow_scheduler::network::{NetworkSnapshot, NodeRouting};
 use serde_json::json;
 use std::net::Ipv4Addr;
 

@@ -1,9 +1,9 @@
 //! WireGuard's configuration for a node. Source: wg(8).
 
 use ipnet::Ipv4Net;
-use regrow_control::features::network::{NetworkSnapshot, NodeRouting};
 use regrow_model::Name;
 use regrow_model::tunnel::PublicKey;
+use regrow_scheduler::network::{NetworkSnapshot, NodeRouting};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 

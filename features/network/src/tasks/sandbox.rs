@@ -8,11 +8,11 @@ use crate::decide::family::IpFamily;
 use crate::decide::sandbox::{KernelState, SandboxInputs, container_bridges, tunnel_ports};
 use crate::error::NetworkError;
 use futures_util::future::join_all;
-use regrow_control::features::network::NodeSandboxes;
 use regrow_model::Name;
 use regrow_model::sandbox::AppTraffic;
 use regrow_node::port::is_taken;
 use regrow_node::sandbox::{Leases, SandboxFirewall};
+use regrow_scheduler::network::NodeSandboxes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 

@@ -6,7 +6,7 @@ use super::decide::{self, Change, Choice, Command, Input, Refusal, Request};
 use super::reply::Reply;
 use regrow_api::AgentError;
 use regrow_api::access::{Caller, Outcome, Source, Target};
-use regrow_control::features::job::RunRequest;
+use regrow_control::job::RunRequest;
 use regrow_control::reconcile::{self, Snapshot};
 use regrow_control::status;
 use regrow_jobs::api::Jobs;

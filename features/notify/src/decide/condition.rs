@@ -3,15 +3,17 @@
 use super::runs::FailedRuns;
 use super::signal::Signal;
 use super::{ClusterState, Incident, outage};
+use regrow_app_planner::{Deploy, is_of_preview};
+use regrow_backup_planner as data_backup;
 use regrow_control::doctor::resources::Capacity;
-use regrow_control::features::app::{Deploy, is_of_preview};
-use regrow_control::features::{data_backup, pool, route};
+use regrow_ec2_planner::pool;
 use regrow_model::observed::WorldErrorKind;
 use regrow_model::plan::{Held, Rule};
 use regrow_model::primary::PrimaryState;
 use regrow_model::registry::{Checks, Health};
 use regrow_model::spec::{Destination, NotifyTarget, Topic};
 use regrow_model::{Kind, Ref, View};
+use regrow_proxy_planner as route;
 use std::time::Duration;
 
 /// A disk with less free space counts as full.

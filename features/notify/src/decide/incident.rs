@@ -3,9 +3,9 @@
 use super::Notice;
 use super::outbox::Sent;
 use super::signal::Signal;
-use regrow_control::features::span;
 use regrow_model::spec::Topic;
 use regrow_model::{CauseId, Digest, Kind, Name, Ref, Time};
+use regrow_plan::span;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 

@@ -6,7 +6,7 @@ use super::outbox::Sent;
 use super::runs::FailedRuns;
 use super::signal::Signal;
 use super::{Cursor, Delivery, Incident, Notice, Readings, SendFailure, Silences};
-use regrow_control::features::app::is_of_preview;
+use regrow_app_planner::is_of_preview;
 use regrow_model::plan::{Held, Rule};
 use regrow_model::spec::{NotifyTarget, Topic};
 use regrow_model::{Digest, Event, EventId, Kind, Name, Ref, Time, View};

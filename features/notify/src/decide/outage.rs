@@ -1,10 +1,11 @@
 //! Outages: nothing of a group or a service serves. They are found by their state, because no event need lead to one.
 
 use super::signal::Signal;
-use regrow_control::features::{registry, span};
 use regrow_model::primary::PrimaryState;
 use regrow_model::spec::Topic;
 use regrow_model::{Kind, Name, Ref, Time, View};
+use regrow_plan::span;
+use regrow_scheduler::registry;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;

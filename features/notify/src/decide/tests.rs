@@ -4,13 +4,13 @@
 use super::ledger::INCIDENTS_MAX;
 use super::*;
 use regrow_control::doctor::resources::Capacity;
-use regrow_control::features::job::RunRequest;
-use regrow_control::features::job::order::order;
-use regrow_control::world::{World, id, name};
+use regrow_control::job::RunRequest;
+use regrow_control::job::order::order;
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::run::{Recap, Run, RunResult, State};
 use regrow_model::spec::{NotifyTarget, Topic};
 use regrow_model::{CauseId, Digest, EventId, Recorded, RunId, Time};
+use regrow_scheduler::world::{World, id, name};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::time::Duration;

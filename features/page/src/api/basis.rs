@@ -1,7 +1,7 @@
 //! The state that a plan is about. The plan's form carries it, so that the change is refused if that state has changed.
 
 use regrow_api::AgentError;
-use regrow_control::features::app::DeployDetails;
+use regrow_app_planner::DeployDetails;
 
 /// The field of a plan's form that has the basis.
 pub(super) const FIELD: &str = "basis";

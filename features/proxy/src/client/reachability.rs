@@ -5,12 +5,12 @@ use crate::decide::config::CHALLENGE_PATH;
 use futures_util::future::join_all;
 use http::HeaderValue;
 use http::header::{HOST, InvalidHeaderValue};
-use regrow_control::features::route;
 use regrow_http::tls::{Tls, Trust};
 use regrow_http::{Response, Target};
 use regrow_model::spec::PublicDns;
 use regrow_model::{Domain, View};
 use regrow_node::http::{ReadMode, Request, send};
+use regrow_scheduler::proxies;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
@@ -100,9 +100,9 @@ enum Answer {
 
 impl DomainCheck {
     pub(crate) fn of(view: &View) -> DomainCheck {
-        let nodes = route::proxy_nodes(view).map(|node| view.nodes[node].address.clone());
+        let nodes = proxies::proxy_nodes(view).map(|node| view.nodes[node].address.clone());
         let nodes = nodes.filter(|address| !address.parse().is_ok_and(|ip: IpAddr| ip.is_loopback()));
-        let proxy = route::settings(view);
+        let proxy = proxies::settings(view);
         DomainCheck {
             port: proxy.http,
             https_port: proxy.https,

@@ -2,10 +2,10 @@
 //!
 //! A client sees only its connection to HAProxy, which stays healthy when the server behind it hangs or loses power.
 
-use regrow_control::features::registry::{Catalog, Endpoint, ProxyTargets};
 use regrow_model::observed::EndpointState;
 use regrow_model::registry::Id;
 use regrow_model::{Name, Time};
+use regrow_scheduler::registry::{Catalog, Endpoint, ProxyTargets};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;

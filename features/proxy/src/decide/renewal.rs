@@ -1,10 +1,11 @@
 //! When a certificate is obtained, and how long to wait after a failure. The limits are those of Let's Encrypt.
 
 use regrow_backoff::Backoff;
-use regrow_control::features::route;
 use regrow_model::proxy::{Certificate, CertificateFailure, IssuedCertificate, Issuer, PendingOrder};
 use regrow_model::spec::Proxy;
 use regrow_model::{Digest, Domain, Key, Time, View};
+use regrow_proxy_planner as route;
+use regrow_scheduler::proxies;
 use std::fmt::Display;
 use std::time::Duration;
 
@@ -85,7 +86,7 @@ pub(crate) fn plan(view: &View, now: Time) -> Plan {
     if view.unknown.keys().any(|key| matches!(key, Key::Cluster | Key::ProxyKeys)) {
         return plan;
     }
-    let (issuers, proxy, none) = (route::issuers(view), route::settings(view), Certificate::default());
+    let (issuers, proxy, none) = (route::issuers(view), proxies::settings(view), Certificate::default());
     let recent = view
         .certificates
         .values()

@@ -3,12 +3,12 @@
 use super::backend_id::BackendId;
 use super::config::Config;
 use super::stat::{Stat, Subject};
-use regrow_control::features::network::NodeRouting;
-use regrow_control::features::registry::{Catalog, Endpoint, Origin, ProxyTargets};
 use regrow_model::proxy::DrainReport;
 use regrow_model::registry::Health;
 use regrow_model::spec::{Route, RouteProtocol};
 use regrow_model::{Digest, InstanceId, Name, Revision, Time};
+use regrow_scheduler::network::NodeRouting;
+use regrow_scheduler::registry::{Catalog, Endpoint, Origin, ProxyTargets};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;

@@ -1,12 +1,12 @@
 //! Years of certificates on virtual time, against an authority with the limits of Let's Encrypt.
 
 use super::renewal::{self, Advice, Failure, Job, Step};
-use regrow_control::features::route;
 use regrow_model::key::Record;
 use regrow_model::proxy::{Certificate, IssuedCertificate, Issuer, PendingOrder};
 use regrow_model::secret::SealedValue;
 use regrow_model::spec::{Proxy, Route};
 use regrow_model::{CauseId, Digest, Domain, Name, Revision, Time, View, desired};
+use regrow_proxy_planner as route;
 use std::time::Duration;
 
 const HOUR: Duration = Duration::from_secs(3_600);

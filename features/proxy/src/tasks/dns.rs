@@ -7,13 +7,14 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use regrow_agent::{Agent, Ticker};
 use regrow_api::AgentError;
-use regrow_control::features::route::dns::{self, Change, Existing, Job, Step, Targets};
-use regrow_control::features::route::{self, Request};
 use regrow_model::proxy::DnsName;
 use regrow_model::spec::PublicDns;
 use regrow_model::view::TableVersion;
 use regrow_model::{Domain, Time, View};
 use regrow_node::clock::now;
+use regrow_proxy_planner::Request;
+use regrow_proxy_planner::dns::{self, Change, Existing, Job, Step, Targets};
+use regrow_scheduler::proxies;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -123,7 +124,7 @@ async fn work(agent: &Agent, context: Arc<Context>, job: Job, ticker: &Ticker) -
 impl Context {
     fn of(view: &View) -> Context {
         let root = view.cluster.as_ref().map(|cluster| cluster.root.clone()).unwrap_or_default();
-        Context { targets: Targets::of(view), root, http_port: route::settings(view).http }
+        Context { targets: Targets::of(view), root, http_port: proxies::settings(view).http }
     }
 }
 

@@ -3,8 +3,8 @@
 use crate::client::command::{CommandError, UserCommand};
 use regrow_agent::{Agent, Ticker};
 use regrow_api::AgentError;
-use regrow_control::features::pool::{self, Request};
 use regrow_control::reconcile::Command;
+use regrow_ec2_planner::pool::{self, Request};
 use regrow_model::pool::{Claim, ClaimPhase};
 use regrow_model::spec::FloatingAddresses;
 use regrow_model::{Name, Time, View};

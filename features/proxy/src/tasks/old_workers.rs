@@ -11,7 +11,7 @@ use std::sync::Arc;
 #[derive(Debug, thiserror::Error)]
 enum MemoryError {
     #[error("{0}")]
-    Machine(String),
+    Machine(regrow_control::doctor::Unreadable),
     #[error(transparent)]
     Workers(#[from] SocketError),
 }

@@ -2,9 +2,9 @@
 
 use crate::state::submit;
 use regrow_agent::{Agent, Ticker};
-use regrow_control::features::route::{Request, remaining_visitors};
 use regrow_model::{View, desired};
 use regrow_node::clock::now;
+use regrow_proxy_planner::{Request, remaining_visitors};
 use std::time::Duration;
 
 /// Interval between two looks while a node waits.

@@ -2,11 +2,13 @@
 
 use super::plans::Plans;
 use super::scope::Scope;
-use crate::features::group::{self, Topic};
-use crate::features::{app, image, instance, machines, member, network, pool, template, unknown};
-use crate::governor;
+use crate::template;
+use regrow_app_planner as app;
+use regrow_ec2_planner::{machines, pool};
 use regrow_model::app::DeployState;
 use regrow_model::{Name, Plan, Standing, Time, View};
+use regrow_scheduler::group::{self, Topic};
+use regrow_scheduler::{governor, image, instance, member, network, unknown};
 
 /// The plans that are still valid. An empty cache gives the same plans, more slowly.
 #[derive(Clone, Debug, Default)]

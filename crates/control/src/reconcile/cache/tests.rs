@@ -1,16 +1,16 @@
 //! Shows that cached plans are right where groups depend on each other: by `after`, room, ports and the load of nodes.
 
 use super::PlanCache;
-use crate::features::{condition, instance};
 use crate::metrics::HealthyCount;
 use crate::reconcile::scope::Scope;
-use crate::world::{Fate, World, id, name};
 use proptest::prelude::*;
 use regrow_model::condition::Subject;
 use regrow_model::desired::NodeGoal;
 use regrow_model::key::Record;
 use regrow_model::observed::{Node, WorldError, WorldErrorKind};
 use regrow_model::{Key, Plan, Recorded, Resources, Revision, View};
+use regrow_scheduler::world::{Fate, World, id, name};
+use regrow_scheduler::{condition, instance};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,13 +1,14 @@
 //! A node without the store: it restarts what crashes, and corrects its own view for DNS and Consul's API.
 
 use super::Reconciler;
-use crate::features::service::role;
-use crate::features::{instance, unasked};
 use crate::reconcile::busy::{Origin, Stage};
 use regrow_model::key::Record;
 use regrow_model::observed::{Endpoint, EndpointState, Phase};
 use regrow_model::registry::{Id, Unsaved};
 use regrow_model::{Action, InstanceId, Key, Observation, Outcome, Ref, Time, View};
+use regrow_scheduler::exit::unasked;
+use regrow_scheduler::instance;
+use regrow_scheduler::service::role;
 use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;

@@ -11,9 +11,8 @@ use super::command::{Answer, Command, CommandError};
 use super::plans::Plans;
 use super::recorder::Recorder;
 use super::scope::Scope;
-use super::{CommitError, Input, Output, Snapshot, StoreChange, Ticket, Transaction, boot, limits};
-use crate::apply::Difference;
-use crate::features::{backup, condition, data, image, instance, service, template};
+use super::{CommitError, Input, Output, Snapshot, Ticket, boot, limits};
+use crate::{backup, template};
 use regrow_model::desired::{Goal, NodeGoal};
 use regrow_model::key::{Change, Record};
 use regrow_model::observed::{Node, Phase};
@@ -23,6 +22,8 @@ use regrow_model::{
     Action, CauseId, Found, Handle, Held, InstanceId, Key, Kind, Name, Observation, Outcome, Plan, Planned, Recorded,
     Ref, Revision, Time, View, observed,
 };
+use regrow_plan::{Difference, StoreChange, Transaction};
+use regrow_scheduler::{condition, data, image, instance, service};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -460,7 +461,7 @@ impl Reconciler {
         }
         let recorded = match (&origin, &busy.planned) {
             (Origin::Outcome(outcome), Some(planned)) => match &planned.action {
-                Action::PrepareData { check } => data::outcome(&self.view, check, outcome, now),
+                Action::PrepareData { check } => instance::data_outcome(&self.view, check, outcome, now),
                 Action::Start { .. } | Action::Stop { .. } => {
                     instance::outcome(&self.view, &self.node, planned, outcome, now)
                 }
@@ -499,7 +500,7 @@ impl Reconciler {
                 instance::hooked(&self.view, &self.node, instance, *incarnation, hooked, now)
             }
             (Origin::Seen(Observation::BackedUp { at, result }, cause), _) => {
-                backup::attempted(&self.view, &self.node, *at, result, cause)
+                backup::attempted(&self.view, &self.node, *at, result.as_ref(), cause)
             }
             (Origin::Seen(Observation::Examined { subject, problem }, cause), _) => {
                 condition::examined(&self.view, &self.node, *subject, problem.as_deref(), cause)

@@ -122,9 +122,10 @@ fn assignment(planned: &Planned) -> Option<(&InstanceId, &Assignment)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::reconcile::{Input, Output, StoreChange};
-    use crate::world::{Fate, World, id, name};
+    use crate::reconcile::{Input, Output};
     use regrow_model::{Key, Revision};
+    use regrow_plan::StoreChange;
+    use regrow_scheduler::world::{Fate, World, id, name};
     use serde_json::json;
 
     /// A leader on a node without instances.

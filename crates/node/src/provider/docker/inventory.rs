@@ -13,10 +13,10 @@ use bollard::query_parameters::{
     RemoveVolumeOptions,
 };
 use regrow_control::doctor::DockerFacts;
-use regrow_control::features::image::unused::{Resource, ResourceKind};
 use regrow_model::Name;
 use regrow_model::app::BuiltImage;
 use regrow_model::observed::{WorldError, WorldErrorKind};
+use regrow_scheduler::image::unused::{Resource, ResourceKind};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::PoisonError;

@@ -2,8 +2,8 @@ use clap::Args;
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, print, print_json, say};
 use regrow_client::format;
-use regrow_control::features::machines::MachineGroupStatus;
 use regrow_control::status::Status;
+use regrow_ec2_planner::machines::MachineGroupStatus;
 use regrow_model::{Name, machines};
 use serde_json::json;
 

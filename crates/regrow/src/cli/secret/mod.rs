@@ -8,8 +8,8 @@ use regrow_api::wire::Applied;
 use regrow_client::exit::{Failure, print, print_json, say};
 use regrow_client::format;
 use regrow_client::target::Target;
-use regrow_control::features::secret::{SecretStatus, SecretsStatus};
 use regrow_model::{Name, Ref};
+use regrow_scheduler::secret::{SecretStatus, SecretsStatus};
 
 /// Keep passwords and keys encrypted, for `{secret: NAME}`
 ///

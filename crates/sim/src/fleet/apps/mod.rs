@@ -8,12 +8,13 @@ use super::{Fleet, Rule, Step};
 use crate::spec_generator::name;
 use crate::timeline::BEGIN;
 use ledger::{Ledger, Program, UserChange};
-use regrow_control::features::app::{Operation, Request, Upload, UploadSettings, next_to_build};
-use regrow_control::reconcile::{Command, Transaction};
+use regrow_app_planner::{Operation, Request, Upload, UploadSettings, next_to_build};
+use regrow_control::reconcile::Command;
 use regrow_model::app::{App, CommitId, CommitInfo, Phase, SettingsChange};
 use regrow_model::key::{Change, Record};
 use regrow_model::spec::EnvironmentValue;
 use regrow_model::{Action, CauseId, Digest, InstanceId, Name, format};
+use regrow_plan::Transaction;
 use std::collections::BTreeMap;
 use std::time::Duration;
 

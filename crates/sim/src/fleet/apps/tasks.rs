@@ -3,7 +3,7 @@
 use super::super::{Fleet, REPORT};
 use super::ledger::Ledger;
 use regrow_app::decide::Build;
-use regrow_control::features::app::{Deploy, Request, next_to_build};
+use regrow_app_planner::{Deploy, Request, next_to_build};
 use regrow_control::reconcile::{Command, Input};
 use regrow_model::Name;
 use regrow_model::app::{Checkout, CommitFile, CommitFiles, FileSearch};

@@ -1,10 +1,10 @@
 //! `regrow deploy diff`.
 
 use crate::wire::{Diff, Revision};
+use regrow_app_planner::DeployDetails;
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, plain, print, print_json, say};
 use regrow_client::plan::differences;
-use regrow_control::features::app::DeployDetails;
 use serde_json::json;
 
 pub(super) async fn run(

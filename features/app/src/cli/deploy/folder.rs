@@ -15,15 +15,15 @@ use crate::decide::state_warnings::{SpecSource, sqlite_file_of_url};
 use crate::wire::builds::Refresh;
 use crate::wire::{AppDetails, Diff, NewRelease, Queued};
 use clap::Args;
+use regrow_app_planner::UploadSettings;
 use regrow_build::app::LocalOptions;
 use regrow_build::cache::CacheFolder;
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, print, say};
-use regrow_control::apply::Verb;
-use regrow_control::features::app::UploadSettings;
 use regrow_model::app::{Project, SandboxChoice, Tree};
 use regrow_model::spec::{BuildPlace, Engine, Spec};
 use regrow_model::{Kind, Name, format};
+use regrow_plan::Verb;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 

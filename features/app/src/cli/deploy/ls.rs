@@ -1,8 +1,8 @@
 //! `regrow deploy ls`.
 
+use regrow_app_planner::DeployDetails;
 use regrow_client::exit::{Failure, print, print_json, say};
 use regrow_client::format;
-use regrow_control::features::app::DeployDetails;
 use regrow_model::app::{Commit, Verdict};
 
 /// Commits of each deploy in the list of all.

@@ -24,10 +24,10 @@ mod wait;
 use crate::wire::{Pause, Revision};
 use clap::{Args, Subcommand};
 use regrow_api::wire::Applied;
+use regrow_app_planner::{DeployDetails, DeployError};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, say};
 use regrow_client::target::Target;
-use regrow_control::features::app::{DeployDetails, DeployError};
 use regrow_model::Name;
 use wait::Wait;
 

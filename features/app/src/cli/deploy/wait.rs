@@ -2,9 +2,9 @@
 
 use clap::Args;
 use regrow_api::wire::Applied;
+use regrow_app_planner::{DeployDetails, Progress};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, print_json, say};
-use regrow_control::features::app::{DeployDetails, Progress};
 use std::time::{Duration, Instant};
 
 const POLL: Duration = Duration::from_millis(200);

@@ -2,9 +2,9 @@
 
 use super::{POLL, STALL_MAX, Steps, get};
 use regrow_api::wire::Applied;
+use regrow_app_planner::DeployDetails;
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, print_json, say};
-use regrow_control::features::app::DeployDetails;
 use regrow_control::status::{GroupStatus, Overall, Status};
 use regrow_model::{Kind, Name, Revision};
 use std::time::{Duration, Instant};

@@ -2,7 +2,7 @@
 
 use super::OutputRules;
 use crate::decide::{ReadText, SourceError, SpecCache, built, files, sandbox, spec_files};
-use regrow_control::features::app::ReleaseInputs;
+use regrow_app_planner::ReleaseInputs;
 use regrow_model::Name;
 use regrow_model::app::{BuildRecord, Privilege, Privileges, Tree, Variables};
 use regrow_model::spec::Encoding;

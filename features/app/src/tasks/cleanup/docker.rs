@@ -3,8 +3,8 @@
 use crate::context::Context;
 use crate::tasks::images;
 use regrow_api::AgentError;
-use regrow_control::features::image::unused::{ResourceKind, is_unused};
 use regrow_model::app::BuiltImage;
+use regrow_scheduler::image::unused::{ResourceKind, is_unused};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The images that Docker may still have, by the folders of their trees.

@@ -19,7 +19,7 @@ use crate::client::FileError;
 use crate::context::Context;
 use regrow_agent::Ticker;
 use regrow_api::AgentError;
-use regrow_control::features::app::{Deploy, next_to_build};
+use regrow_app_planner::{Deploy, next_to_build};
 use regrow_control::reconcile::Reconciler;
 use regrow_model::event::EventKind;
 use regrow_model::{Digest, Kind, Name, desired};

@@ -29,7 +29,7 @@ use crate::decide::tail::keep_tail;
 use crate::wire::BUILD_OUTPUT_BYTES_MAX;
 use log::BuildLog;
 use order::BuildOrder;
-use regrow_control::features::app::ReleaseInputs;
+use regrow_app_planner::ReleaseInputs;
 use regrow_detect::BuildPlan;
 use regrow_model::app::{CommitId, Tree};
 

@@ -6,13 +6,13 @@ use super::workspace::Workspace;
 use crate::client::blobs::check_room;
 use crate::decide::tail::keep_tail;
 use regrow_agent::Agent;
-use regrow_control::features::group::one_off::OneOff;
 use regrow_model::process::Process;
 use regrow_model::sandbox::{APP_FOLDER, AppSandbox, BuildSandbox, Sandbox};
 use regrow_model::spec::{Firewall, Logs};
 use regrow_model::{InstanceId, Name, Workload};
 use regrow_node::one_off::{Output, RunningCommand};
 use regrow_node::supervisor::KILLED;
+use regrow_scheduler::group::one_off::OneOff;
 use std::collections::BTreeMap;
 use std::time::Duration;
 

@@ -4,8 +4,8 @@ use crate::cli::waiting::{not_yet, retry};
 use crate::client::remote::RemoteMachine;
 use regrow_client::connection::Client;
 use regrow_client::exit::{Failure, say};
-use regrow_control::features::network::TunnelHealth;
 use regrow_control::status::Status;
+use regrow_scheduler::network::TunnelHealth;
 use std::time::Duration;
 
 /// A node reports a silent peer after 20 s.

@@ -15,7 +15,7 @@ use axum::body::Bytes;
 use record::Session;
 use regrow_api::access::Target;
 use regrow_control::access::{Access, Asked};
-use regrow_control::features::registry::AGENT_CHECK;
+use regrow_scheduler::registry::AGENT_CHECK;
 use regrow_store::{LeaseId, PutRequest, RangeRequest};
 use serde_json::{Value, json};
 use std::time::Duration;

@@ -3,8 +3,8 @@
 use crate::api::error::Result;
 use crate::api::kv::layout::{HELD, Release, SESSION};
 use crate::api::kv::transaction::{self, Operation, Verb};
-use regrow_control::features::registry::Catalog;
 use regrow_model::registry::{Health, Id};
+use regrow_scheduler::registry::Catalog;
 use regrow_store::{DeleteRangeRequest, KeyValue, LeaseGrantRequest, LeaseId, RangeRequest, Store};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};

@@ -4,7 +4,7 @@ use clap::Args;
 use regrow_client::connection::Client;
 use regrow_client::exit::{Failure, print, print_json, say};
 use regrow_client::format;
-use regrow_control::features::job::RunRequest;
+use regrow_control::job::RunRequest;
 use regrow_model::spec::Job;
 use regrow_model::{Name, RunId, Time};
 use serde_json::Value;

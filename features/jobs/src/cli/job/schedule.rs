@@ -4,7 +4,7 @@ use regrow_client::clock::now;
 use regrow_client::connection::Client;
 use regrow_client::exit::{Failure, print, print_json};
 use regrow_client::format::{at, columns};
-use regrow_control::features::job::schedule::next_after;
+use regrow_control::job::schedule::next_after;
 use regrow_model::spec::Schedule as Spec;
 use regrow_model::{Name, RunId, Time};
 use serde::Serialize;

@@ -3,8 +3,8 @@
 use super::writer::{ChainName, RuleWriter, TUNNEL, called_ports};
 use crate::decide::chains::Chain;
 use crate::decide::family::IpFamily;
-use regrow_control::features::network::InstancePort;
 use regrow_model::spec::Ports;
+use regrow_scheduler::network::InstancePort;
 use std::collections::BTreeSet;
 
 /// Docker names the bridge of a network after so many digits of its id.

@@ -3,11 +3,11 @@
 use super::verdict::ANY_MARK;
 use super::writer::{ChainName, RuleWriter, TUNNEL, called_ports, sent_by};
 use crate::decide::chains::Chain;
-use regrow_control::features::network::InstancePort;
 use regrow_model::Name;
 use regrow_model::link;
 use regrow_model::sandbox::{BRIDGE_PREFIX, user_id};
 use regrow_model::spec::{Firewall, Ports};
+use regrow_scheduler::network::InstancePort;
 use std::collections::BTreeSet;
 
 impl RuleWriter<'_> {

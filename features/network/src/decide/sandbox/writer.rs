@@ -3,11 +3,11 @@
 use crate::decide::chains::{Chain, full_name};
 use crate::decide::family::IpFamily;
 use crate::decide::firewall::ALL;
-use regrow_control::features::network::{InstancePort, NetworkSnapshot, NodeRouting, NodeSandboxes};
 use regrow_model::Name;
 use regrow_model::link::ContainerAddress;
 use regrow_model::sandbox::{AppTraffic, user_id};
 use regrow_model::spec::Ports;
+use regrow_scheduler::network::{InstancePort, NetworkSnapshot, NodeRouting, NodeSandboxes};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 

@@ -1,8 +1,8 @@
 //! Plans that wait for a button.
 
 use super::{Change, Command, Refusal, Request, authorize};
-use regrow_control::features::job::RunRequest;
-use regrow_control::features::job::order::order;
+use regrow_control::job::RunRequest;
+use regrow_control::job::order::order;
 use regrow_model::spec::{Chat, JobKind, survey};
 use regrow_model::{Digest, Time, View};
 use serde::{Deserialize, Serialize};

@@ -1,7 +1,7 @@
 //! The commands and their syntax.
 
 use super::arguments::{self, word};
-use regrow_control::features::job::OrderError;
+use regrow_control::job::OrderError;
 use regrow_model::spec::Chat;
 use regrow_model::spec::survey::Answers;
 use regrow_model::{Kind, Name, Ref, View};

@@ -1,9 +1,9 @@
 //! Shows how lines are read, who may give them where, and when a button is valid.
 
 use super::*;
-use regrow_control::world::{World, name};
 use regrow_model::spec::Chat;
 use regrow_model::{Digest, Time};
+use regrow_scheduler::world::{World, name};
 use serde_json::{Value, json};
 use std::assert_matches;
 

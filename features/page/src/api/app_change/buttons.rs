@@ -5,7 +5,7 @@ use crate::api::views::app::{PATH, Tab};
 use crate::api::widgets::url;
 use axum::http::Method;
 use maud::{Markup, html};
-use regrow_control::features::app::DeployDetails;
+use regrow_app_planner::DeployDetails;
 use regrow_model::Name;
 use regrow_shell::frame::SHELLS;
 

@@ -6,11 +6,11 @@ use crate::api::terminal::{Attendance, NewCommand};
 use regrow_api::mount::{name, not_found, usage};
 use regrow_api::wire::Refusal;
 use regrow_app::wire::{NewChange, Pause};
+use regrow_app_planner::{Operation, Request};
 use regrow_client::confirm::entered_value;
-use regrow_control::features::app::{Operation, Request};
-use regrow_control::features::canary;
 use regrow_control::reconcile::Command;
 use regrow_model::{Domain, Kind};
+use regrow_scheduler::canary;
 use serde_json::json;
 use std::collections::BTreeMap;
 

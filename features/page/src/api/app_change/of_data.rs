@@ -6,14 +6,15 @@ use regrow_api::AgentError;
 use regrow_api::mount::{not_found, usage};
 use regrow_api::wire::Refusal;
 use regrow_app::wire::NewChange;
-use regrow_control::features::data_backup::Selection;
-use regrow_control::features::data_backup::restore::{BackupChoice, RestoreRequest};
-use regrow_control::features::database::DatabaseStatus;
+use regrow_backup_planner::Selection;
+use regrow_backup_planner::restore::RestoreRequest;
 use regrow_database::operation::{Operation, SOURCE_VARIABLE};
+use regrow_database_planner::DatabaseStatus;
 use regrow_model::database::DatabaseChange;
 use regrow_model::spec::Engine;
 use regrow_model::{Digest, Name};
 use regrow_node::clock::now;
+use regrow_scheduler::data_slot::BackupChoice;
 use serde_json::json;
 
 const WAY_BACK: &str = "The present data serves until then. It stays on the nodes, and `regrow db undo` returns to it.";

@@ -8,9 +8,9 @@ use maud::{Markup, html};
 use regrow_api::AgentError;
 use regrow_api::wire::Refusal;
 use regrow_app::wire::{ChangePlan, Diff, Revision};
-use regrow_control::apply::Difference;
-use regrow_control::features::data_backup::restore::RestorePlan;
+use regrow_backup_planner::restore::RestorePlan;
 use regrow_model::backup::short_id;
+use regrow_plan::Difference;
 use regrow_text::{counted, shell, size};
 
 /// Errors: the change would be refused.

@@ -5,12 +5,12 @@ use crate::api::change::{self, Verb};
 use crate::api::widgets::{Tone, badge, clock, link, sentence, table};
 use maud::{Markup, html};
 use regrow_api::wire::Refusal;
-use regrow_control::features::app::{Deploy, DeployDetails};
-use regrow_control::features::canary::CanaryStatus;
+use regrow_app_planner::{Deploy, DeployDetails};
 use regrow_model::app::{Commit, Verdict};
 use regrow_model::canary::{self, Sample};
 use regrow_model::{Kind, Name};
 use regrow_node::clock::now;
+use regrow_scheduler::canary::CanaryStatus;
 
 /// The buttons and the details on the page of one deploy.
 pub(super) async fn one(from: Sources<'_>, name: &Name) -> Result<(Markup, Markup), Refusal> {

@@ -9,7 +9,7 @@ use crate::api::chart;
 use crate::dashboard::Snapshot;
 use maud::{Markup, html};
 use regrow_api::wire::Refusal;
-use regrow_control::features::app::Progress;
+use regrow_app_planner::Progress;
 use regrow_control::status::{GroupStatus, Status};
 use regrow_model::{Kind, Ref};
 use std::collections::BTreeSet;

@@ -5,10 +5,10 @@ use crate::api::chart;
 use crate::api::layout::Content;
 use crate::api::widgets::{Tone, badge, empty, link, sentence, table, url};
 use maud::{Markup, html};
-use regrow_control::features::route::{CertificateStatus, RouteState, RouteStatus};
 use regrow_model::proxy::LOG_NAME;
 use regrow_model::{Kind, Name, Time};
 use regrow_proxy::{Counts, RECENT_MINUTES, Series, Traffic};
+use regrow_proxy_planner::{CertificateStatus, RouteState, RouteStatus};
 
 pub(super) async fn view(from: Sources<'_>) -> Content {
     let status = &from.snapshot.status;

@@ -3,9 +3,9 @@
 use super::{Files, HANDOVER};
 use crate::decide::backend_id::BackendId;
 use crate::decide::rotation::{ServerOptions, Servers};
-use regrow_control::features::network::NodeRouting;
 use regrow_model::Name;
 use regrow_model::link::{LOOPBACK, LinkPorts, NAMED, PORT};
+use regrow_scheduler::network::NodeRouting;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;

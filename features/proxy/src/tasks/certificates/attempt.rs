@@ -12,13 +12,13 @@ use crate::state::submit;
 use instant_acme::Account;
 use regrow_agent::Agent;
 use regrow_api::AgentError;
-use regrow_control::features::route::{self, Request};
 use regrow_model::desired::Cluster;
 use regrow_model::proxy::key_label;
 use regrow_model::proxy::{Certificate, IssuedCertificate, Issuer, PendingOrder};
 use regrow_model::secret::SealedValue;
 use regrow_model::{Domain, Name, Time};
 use regrow_node::clock::now;
+use regrow_proxy_planner::{self as route, Request};
 use std::time::Duration;
 
 /// Longest wait until all proxies know a new domain or account.

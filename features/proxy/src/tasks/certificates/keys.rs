@@ -7,10 +7,10 @@ use crate::state::submit;
 use instant_acme::{Account, ExternalAccountKey};
 use regrow_agent::Agent;
 use regrow_api::AgentError;
-use regrow_control::features::route::Request;
 use regrow_model::desired::Cluster;
 use regrow_model::proxy::{AcmeAccount, LocalAuthority, ProxyKeys};
 use regrow_node::clock::now;
+use regrow_proxy_planner::Request;
 use regrow_text::Secret;
 use tokio::sync::Mutex;
 

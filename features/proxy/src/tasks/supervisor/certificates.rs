@@ -4,10 +4,11 @@ use super::RoundError;
 use crate::client::haproxy::{CheckError, Folder, FolderError};
 use crate::decide::config::{ACCOUNT_MAP, CERTIFICATE_LIST, Config, Files};
 use regrow_agent::Agent;
-use regrow_control::features::route;
 use regrow_model::proxy::key_label;
 use regrow_model::proxy::{IssuedCertificate, Issuer, ProxyState};
 use regrow_model::{Digest, Domain, View};
+use regrow_proxy_planner as route;
+use regrow_scheduler::proxies;
 use regrow_text::Secret;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -136,7 +137,7 @@ impl Certificates {
 
 /// The end of the proxies' answer to a challenge.
 pub(crate) fn thumbprint(view: &View) -> &str {
-    let account = view.proxy_keys.as_ref().and_then(|keys| keys.accounts.get(route::settings(view).acme.url()));
+    let account = view.proxy_keys.as_ref().and_then(|keys| keys.accounts.get(proxies::settings(view).acme.url()));
     account.map_or("none", |account| &account.thumbprint)
 }
 

@@ -1,9 +1,9 @@
 //! Tells the node which calls to services HAProxy takes, so that their callers can start.
 
 use super::{RoundError, Supervisor};
-use regrow_control::features::network::NodeRouting;
 use regrow_model::link::{CallOrigin, LOOPBACK, PORT, Served};
 use regrow_node::port::must_be_free;
+use regrow_scheduler::network::NodeRouting;
 
 impl Supervisor {
     /// Makes new callers wait for the links that `routing` lacks, before HAProxy closes them. Returns whether an instance

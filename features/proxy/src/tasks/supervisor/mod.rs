@@ -20,12 +20,13 @@ use crate::tasks::traffic::TrafficError;
 use buffer::Buffer;
 use certificates::Certificates;
 use regrow_agent::Ticker;
-use regrow_control::features::network::NodeRouting;
-use regrow_control::features::route::{self, Inputs};
 use regrow_model::observed::WorldError;
 use regrow_model::proxy::ProxyState;
 use regrow_model::{Digest, Key, Name, View};
 use regrow_node::clock::now;
+use regrow_proxy_planner::{self as route, Inputs};
+use regrow_scheduler::network::NodeRouting;
+use regrow_scheduler::proxies;
 use regrow_text::counted;
 use routes::RouteChecks;
 use std::sync::Arc;
@@ -122,7 +123,7 @@ fn wanted(view: &View, node: &Name, known: Option<(Inputs, Digest)>) -> Option<(
     let may_have_routes = view.routes.is_empty() && view.unknown.keys().any(|key| matches!(key, Key::DesiredRoute(_)));
     let inputs = route::inputs(view);
     let version = || known.filter(|(old, _)| *old == inputs).unwrap_or_else(|| (inputs, route::version(view)));
-    (route::runs_proxy(view, node) || may_have_routes).then(version)
+    (proxies::runs_proxy(view, node) || may_have_routes).then(version)
 }
 
 impl Supervisor {

@@ -7,11 +7,11 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use regrow_agent::Agent;
 use regrow_client::exit::Failure;
 use regrow_client::keys;
-use regrow_control::features::route;
 use regrow_model::app::owner;
 use regrow_model::proxy::ProxyState;
 use regrow_model::spec::{Password, Route};
 use regrow_model::{Key, Kind, Name, Ref, View};
+use regrow_scheduler::proxies;
 use ring::digest::{SHA256, digest};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -45,7 +45,7 @@ impl RouteChecks {
         (loaded, own_ports): (&Config, &BTreeSet<u16>),
         state: &mut ProxyState,
     ) -> Result<Config, CheckError> {
-        let settings = if view.cluster.is_some() { route::settings(view) } else { loaded.settings.clone() };
+        let settings = if view.cluster.is_some() { proxies::settings(view) } else { loaded.settings.clone() };
         let (address, mut config, mut refused) =
             (settings.address, Config { settings, ..Config::default() }, BTreeMap::new());
         let listeners = |port| ports::listeners(address, port, own_ports);

@@ -2,11 +2,11 @@
 
 use super::super::destination::contexts_for;
 use crate::wire::LostCluster;
+use regrow_backup_planner::recovery::BackupLocation;
 use regrow_client::connection::Client;
 use regrow_client::context::{CLUSTER_INFO, ClusterInfo, Context};
 use regrow_client::credentials::Access;
 use regrow_client::exit::{Code, Failure, say};
-use regrow_control::features::data_backup::recovery::BackupLocation;
 use regrow_model::Name;
 use std::time::Duration;
 

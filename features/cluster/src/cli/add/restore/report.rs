@@ -2,9 +2,9 @@
 
 use super::super::{Candidate, Role};
 use regrow_backup::cluster::BackupSearch;
+use regrow_backup_planner::recovery::{BackupLocation, ClusterSummary};
 use regrow_client::exit::plain;
 use regrow_client::format::between;
-use regrow_control::features::data_backup::recovery::{BackupLocation, ClusterSummary};
 use regrow_model::backup::short_id;
 use regrow_model::{Name, Time};
 use regrow_text::{columns, counted};

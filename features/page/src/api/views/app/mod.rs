@@ -19,7 +19,7 @@ use crate::dashboard::Snapshot;
 use maud::{Markup, html};
 use regrow_api::mount::not_found;
 use regrow_api::wire::Refusal;
-use regrow_control::features::app::{DeployDetails, Progress};
+use regrow_app_planner::{DeployDetails, Progress};
 use regrow_control::status::Status;
 use regrow_model::Name;
 

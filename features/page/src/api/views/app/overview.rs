@@ -6,7 +6,7 @@ use crate::api::layout::Content;
 use crate::api::views::{groups, timeline};
 use crate::api::widgets::{Tone, age, badge, card, clock, link, note, rows_under, sentence};
 use maud::{Markup, html};
-use regrow_control::features::app::Progress;
+use regrow_app_planner::Progress;
 use regrow_control::status::{GroupStatus, InstanceStatus, Overall};
 use regrow_model::{Kind, Ref};
 use regrow_text::size;

@@ -8,7 +8,7 @@ use crate::api::widgets::{badge, card, clock, note, rows_under, sentence, url};
 use maud::{Markup, html};
 use regrow_api::mount::not_found;
 use regrow_api::wire::Refusal;
-use regrow_control::features::app::Progress;
+use regrow_app_planner::Progress;
 use regrow_model::app::Commit;
 use regrow_model::limits::RELEASES_KEPT;
 

@@ -7,8 +7,8 @@ use crate::api::views::routes;
 use crate::api::widgets::{card, note, rows_under, sentence};
 use maud::{Markup, html};
 use regrow_api::wire::Refusal;
-use regrow_control::features::app::Deploy;
-use regrow_control::features::route::{CertificateStatus, RouteStatus};
+use regrow_app_planner::Deploy;
+use regrow_proxy_planner::{CertificateStatus, RouteStatus};
 
 pub(super) async fn view(from: AppSources<'_>) -> Result<Content, Refusal> {
     Ok(Content::new("Settings", vec![variables(from).await?, domains(from), whole_app(from)]))

@@ -3,12 +3,12 @@
 use crate::api::viewer::Viewer;
 use crate::api::widgets::{Tone, age, badge};
 use maud::{Markup, html};
-use regrow_control::features::app::DeployDetails;
-use regrow_control::features::route::RouteStatus;
+use regrow_app_planner::DeployDetails;
 use regrow_control::status::{Overall, Status};
 use regrow_model::app::Commit;
 use regrow_model::spec::Engine;
 use regrow_model::{Kind, Name};
+use regrow_proxy_planner::RouteStatus;
 
 pub(in crate::api::views) fn health(health: Overall) -> Markup {
     match health {

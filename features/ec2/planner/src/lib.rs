@@ -1,0 +1,4 @@
+//! The decisions about cloud [`machines`] and about each [`pool`] of addresses. Pure.
+
+pub mod machines;
+pub mod pool;
