@@ -40,11 +40,11 @@ def print_left_out(listing: dict[str, list[str]]) -> None:
         return
     print(f"Left to make soak: {len(listing['ignored'])}")
     if long_tests:
-        print(f"Left to make test-all: {len(long_tests)} (the long scenarios of {CONFIG})")
+        print(f"Left to make test-all: {len(long_tests)} (the long scenarios)")
 
 
 def unknown_names(listing: dict[str, list[str]]) -> list[str]:
-    """nextest ignores a name that matches no test, so a renamed long scenario would return to `make test` unnoticed."""
+    """nextest ignores a name that matches no test, so a renamed test would lose its settings unnoticed."""
     named = set(re.findall(r"test\(=([\w:]+)\)", CONFIG.read_text(encoding="utf-8")))
     return list(named.difference(*listing.values()))
 

@@ -30,40 +30,6 @@ fn agent_and_reader(script: &str) -> (Cluster, Command) {
 }
 
 #[test]
-fn requests_of_a_reader_take_bounded_memory() {
-    needs!("python3");
-    let (cluster, mut reader) = agent_and_reader("expensive.py");
-    reader.arg(cluster.path("stop")).env("CLIENTS", if regrow_testing::full() { "8" } else { "1" });
-    let mut reader = reader.spawn().expect("python runs");
-    let mut lines = BufReader::new(reader.stdout.take().expect("a pipe")).lines().map_while(Result::ok);
-    assert_eq!(lines.next().as_deref(), Some("begun"));
-    let before = cluster.pids("victim");
-    signal(u32::try_from(before[0].1).expect("a pid"), "KILL");
-    until("the instance runs again", || Some(cluster.pids("victim")).filter(|now| !now.is_empty() && *now != before));
-    cluster.write("stop", "");
-
-    let statuses: Value = serde_json::from_str(&lines.next().expect("a report")).expect("JSON");
-    assert!(reader.wait().expect("it ends").success());
-    for (request, found) in statuses.as_object().expect("a map") {
-        let expected: &[&str] = match request.as_str() {
-            "too large a body" => &["413", "closed"],
-            "repeated ranges" => &["403"],
-            "tree" => &["404"],
-            "many values" => &["413"],
-            "largest body" | "many values in a plan" | "wrong spec" => &["400"],
-            repeated if repeated.starts_with("repeated") => &["400"],
-            _ => &["200"],
-        };
-        assert_ne!(*found, serde_json::json!({}), "{request} was never sent");
-        assert!(
-            found.as_object().expect("counts").keys().all(|it| expected.contains(&it.as_str())),
-            "{request}: {found}"
-        );
-    }
-    assert_bounded_memory(&cluster);
-}
-
-#[test]
 fn answers_that_a_reader_leaves_unread_take_bounded_memory() {
     needs!("python3");
     let (cluster, mut reader) = agent_and_reader("unread.py");
@@ -97,4 +63,44 @@ fn assert_bounded_memory(cluster: &Cluster) {
     let peak = peak_kib(cluster);
     eprintln!("the agent took up to {} MB", peak * 1_024 / 1_000_000);
     assert!(peak < MEMORY_KIB_MAX, "{peak} KiB");
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn requests_of_a_reader_take_bounded_memory() {
+        needs!("python3");
+        let (cluster, mut reader) = agent_and_reader("expensive.py");
+        reader.arg(cluster.path("stop")).env("CLIENTS", if regrow_testing::full() { "8" } else { "1" });
+        let mut reader = reader.spawn().expect("python runs");
+        let mut lines = BufReader::new(reader.stdout.take().expect("a pipe")).lines().map_while(Result::ok);
+        assert_eq!(lines.next().as_deref(), Some("begun"));
+        let before = cluster.pids("victim");
+        signal(u32::try_from(before[0].1).expect("a pid"), "KILL");
+        until("the instance runs again", || {
+            Some(cluster.pids("victim")).filter(|now| !now.is_empty() && *now != before)
+        });
+        cluster.write("stop", "");
+
+        let statuses: Value = serde_json::from_str(&lines.next().expect("a report")).expect("JSON");
+        assert!(reader.wait().expect("it ends").success());
+        for (request, found) in statuses.as_object().expect("a map") {
+            let expected: &[&str] = match request.as_str() {
+                "too large a body" => &["413", "closed"],
+                "repeated ranges" => &["403"],
+                "tree" => &["404"],
+                "many values" => &["413"],
+                "largest body" | "many values in a plan" | "wrong spec" => &["400"],
+                repeated if repeated.starts_with("repeated") => &["400"],
+                _ => &["200"],
+            };
+            assert_ne!(*found, serde_json::json!({}), "{request} was never sent");
+            assert!(
+                found.as_object().expect("counts").keys().all(|it| expected.contains(&it.as_str())),
+                "{request}: {found}"
+            );
+        }
+        assert_bounded_memory(&cluster);
+    }
 }

@@ -217,93 +217,6 @@ impl Steady {
     }
 }
 
-#[test]
-fn traffic_flows_and_all_is_whole_afterwards() {
-    needs!(NAMESPACES, WEB, "etcd");
-    let mut fleet = fleet();
-    for host in 1..=HOSTS {
-        until("its agent answers", || fleet.agent(host).try_status());
-    }
-    let output = fleet.agent(1).command(&["apply"]).current_dir(&fleet.site).output().expect("it runs");
-    assert!(output.status.success(), "{}{}", String::from_utf8_lossy(&output.stderr), fleet.agent(1).log());
-    fleet.is_whole("the start");
-
-    let (steady, watch) = (Steady::start(&fleet), fleet.watch());
-    for host in size(vec![1, 4], (1..=HOSTS).collect()) {
-        let node = format!("n{host}");
-        fleet.agent(1).ok(&["node", "drain", &node, "--wait", "1m"]);
-        let status = fleet.agent(1).try_status().expect("a status");
-        assert!(instances(&status, "web").iter().all(|one| one["node"] != node.as_str()), "{status}");
-        fleet.agent(1).ok(&["node", "ready", &node]);
-        fleet.is_whole(&format!("{node} was drained"));
-    }
-    watch.end("hosts are drained");
-    fleet.agent(1).ok(&["node", "remove", "n5", "--wait", "1m"]);
-    fleet.agents[4].agent_is_gone();
-    assert_eq!(fleet.pids(5), Vec::<u32>::new(), "nothing runs on a host that was removed");
-    fleet.start(5);
-    fleet.is_whole("a host was removed and added");
-    fleet.agent(1).until_status("n5 gets its share again", |status| {
-        instances(status, "web").iter().any(|one| one["node"] == "n5")
-    });
-    fleet.is_whole("an instance moved to a host that was added");
-    steady.end("hosts are drained, one is removed and one is added");
-
-    let steady = Steady::start(&fleet);
-    fleet.hosts.cut(5);
-    fleet.sees_gone(5);
-    fleet.is_replaced(5);
-    if full() {
-        wait(60);
-    }
-    fleet.hosts.mend(5);
-    fleet.is_whole("a host that was cut off");
-    steady.end("a host is cut off");
-
-    let steady = Steady::start(&fleet);
-    fleet.signal_all(4, "KILL");
-    fleet.sees_gone(4);
-    fleet.is_replaced(4);
-    fleet.agents[3].agent_is_gone();
-    fleet.start(4);
-    fleet.is_whole("a host that was killed");
-    steady.end("a host is killed");
-    let explained = fleet.agent(2).until_shown(&["explain", "node/n4"], "member-returned");
-    for text in ["member-failed", "node-dead", "assigned"] {
-        assert!(explained.contains(text), "{text}: {explained}");
-    }
-    if !full() {
-        return;
-    }
-
-    let steady = Steady::start(&fleet);
-    fleet.signal_all(5, "STOP");
-    wait(20);
-    fleet.signal_all(5, "CONT");
-    fleet.is_whole("a host that was paused");
-    steady.end("a host is paused");
-
-    let steady = Steady::start(&fleet);
-    fleet.hosts.mute(4);
-    fleet.sees_gone(4);
-    fleet.is_replaced(4);
-    fleet.hosts.unmute(4);
-    fleet.is_whole("a host that was half open");
-    steady.end("a host is half open");
-
-    // The side with three has the majority of etcd, whichever of its members led.
-    let steady = Steady::start(&fleet);
-    for host in [2, 5] {
-        fleet.hosts.side(host, 1);
-    }
-    wait(60);
-    for host in [2, 5] {
-        fleet.hosts.side(host, 0);
-    }
-    fleet.is_whole("a split");
-    steady.end("a split into 2 and 3");
-}
-
 /// How long trouble lasts is a part of what is shown.
 fn wait(seconds: u64) {
     std::thread::sleep(Duration::from_secs(seconds));
@@ -315,5 +228,96 @@ impl Drop for Fleet {
             let _ = etcd.kill();
             let _ = etcd.wait();
         }
+    }
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn traffic_flows_and_all_is_whole_afterwards() {
+        needs!(NAMESPACES, WEB, "etcd");
+        let mut fleet = fleet();
+        for host in 1..=HOSTS {
+            until("its agent answers", || fleet.agent(host).try_status());
+        }
+        let output = fleet.agent(1).command(&["apply"]).current_dir(&fleet.site).output().expect("it runs");
+        assert!(output.status.success(), "{}{}", String::from_utf8_lossy(&output.stderr), fleet.agent(1).log());
+        fleet.is_whole("the start");
+
+        let (steady, watch) = (Steady::start(&fleet), fleet.watch());
+        for host in size(vec![1, 4], (1..=HOSTS).collect()) {
+            let node = format!("n{host}");
+            fleet.agent(1).ok(&["node", "drain", &node, "--wait", "1m"]);
+            let status = fleet.agent(1).try_status().expect("a status");
+            assert!(instances(&status, "web").iter().all(|one| one["node"] != node.as_str()), "{status}");
+            fleet.agent(1).ok(&["node", "ready", &node]);
+            fleet.is_whole(&format!("{node} was drained"));
+        }
+        watch.end("hosts are drained");
+        fleet.agent(1).ok(&["node", "remove", "n5", "--wait", "1m"]);
+        fleet.agents[4].agent_is_gone();
+        assert_eq!(fleet.pids(5), Vec::<u32>::new(), "nothing runs on a host that was removed");
+        fleet.start(5);
+        fleet.is_whole("a host was removed and added");
+        fleet.agent(1).until_status("n5 gets its share again", |status| {
+            instances(status, "web").iter().any(|one| one["node"] == "n5")
+        });
+        fleet.is_whole("an instance moved to a host that was added");
+        steady.end("hosts are drained, one is removed and one is added");
+
+        let steady = Steady::start(&fleet);
+        fleet.hosts.cut(5);
+        fleet.sees_gone(5);
+        fleet.is_replaced(5);
+        if full() {
+            wait(60);
+        }
+        fleet.hosts.mend(5);
+        fleet.is_whole("a host that was cut off");
+        steady.end("a host is cut off");
+
+        let steady = Steady::start(&fleet);
+        fleet.signal_all(4, "KILL");
+        fleet.sees_gone(4);
+        fleet.is_replaced(4);
+        fleet.agents[3].agent_is_gone();
+        fleet.start(4);
+        fleet.is_whole("a host that was killed");
+        steady.end("a host is killed");
+        let explained = fleet.agent(2).until_shown(&["explain", "node/n4"], "member-returned");
+        for text in ["member-failed", "node-dead", "assigned"] {
+            assert!(explained.contains(text), "{text}: {explained}");
+        }
+        if !full() {
+            return;
+        }
+
+        let steady = Steady::start(&fleet);
+        fleet.signal_all(5, "STOP");
+        wait(20);
+        fleet.signal_all(5, "CONT");
+        fleet.is_whole("a host that was paused");
+        steady.end("a host is paused");
+
+        let steady = Steady::start(&fleet);
+        fleet.hosts.mute(4);
+        fleet.sees_gone(4);
+        fleet.is_replaced(4);
+        fleet.hosts.unmute(4);
+        fleet.is_whole("a host that was half open");
+        steady.end("a host is half open");
+
+        // The side with three has the majority of etcd, whichever of its members led.
+        let steady = Steady::start(&fleet);
+        for host in [2, 5] {
+            fleet.hosts.side(host, 1);
+        }
+        wait(60);
+        for host in [2, 5] {
+            fleet.hosts.side(host, 0);
+        }
+        fleet.is_whole("a split");
+        steady.end("a split into 2 and 3");
     }
 }

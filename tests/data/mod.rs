@@ -103,18 +103,6 @@ fn data_follows_edits_and_moves_on_a_worker() {
 }
 
 #[test]
-fn an_app_keeps_its_files_through_releases() {
-    needs!(SCRIPT);
-    support::script::run("data/releases.sh", 1, &[], &[]);
-}
-
-#[test]
-fn files_of_a_running_app_become_its_data() {
-    needs!(SCRIPT, "git");
-    support::script::run("data/late.sh", 2, &[], &[]);
-}
-
-#[test]
 fn a_rollback_does_not_start_on_an_old_copy() {
     needs!(SCRIPT);
     support::script::run("data/copies.sh", 1, &[], &[]);
@@ -126,14 +114,30 @@ fn volumes_have_an_identity() {
     support::script::run("data/volumes.sh", 1, &[], &[]);
 }
 
-#[test]
-fn galera_starts_again_from_its_newest_data() {
-    needs!(SCRIPT, Package("galera-4"), Package("icinga2-ido-mysql"), "haproxy", "mariadbd", "rsync");
-    support::script::run("data/galera.sh", 4, &[], &[]);
-}
+mod long {
+    use super::*;
 
-#[test]
-fn mysql_keeps_its_rotated_keys() {
-    needs!(SCRIPT, Installed("mysql"), "fusermount", "gocryptfs", "mkfs.ext4");
-    support::script::run("data/mysql.sh", 1, &["mysql"], &[]);
+    #[test]
+    fn an_app_keeps_its_files_through_releases() {
+        needs!(SCRIPT);
+        support::script::run("data/releases.sh", 1, &[], &[]);
+    }
+
+    #[test]
+    fn files_of_a_running_app_become_its_data() {
+        needs!(SCRIPT, "git");
+        support::script::run("data/late.sh", 2, &[], &[]);
+    }
+
+    #[test]
+    fn galera_starts_again_from_its_newest_data() {
+        needs!(SCRIPT, Package("galera-4"), Package("icinga2-ido-mysql"), "haproxy", "mariadbd", "rsync");
+        support::script::run("data/galera.sh", 4, &[], &[]);
+    }
+
+    #[test]
+    fn mysql_keeps_its_rotated_keys() {
+        needs!(SCRIPT, Installed("mysql"), "fusermount", "gocryptfs", "mkfs.ext4");
+        support::script::run("data/mysql.sh", 1, &["mysql"], &[]);
+    }
 }

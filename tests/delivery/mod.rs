@@ -52,14 +52,6 @@ fn packages_of_ruby_go_and_rust() {
 }
 
 #[test]
-fn apt_installs_and_upgrades_from_a_repository() {
-    let clean_debian =
-        if full() { Need::All(&[Need::Installed("debian"), Need::Package("lintian")]) } else { Need::All(&[]) };
-    needs!(SCRIPT, Installed("app-wheels"), Package("nodejs"), clean_debian, "bwrap", "gpg", "haproxy", "npm");
-    run("repository.sh", &[]);
-}
-
-#[test]
 #[ignore = "make soak: it installs six package managers"]
 fn every_form_of_requirements() {
     needs!(SCRIPT, Installed("app-wheels"), Installed("manager-wheels"), Installed("manager-cache"), "npm");
@@ -76,18 +68,6 @@ fn machine_images_are_shared_and_purged() {
 fn mariadb_gets_the_keys_of_its_tables_from_a_secret() {
     needs!(SCRIPT, "mariadbd", "openssl");
     run("mariadb.sh", &[]);
-}
-
-#[test]
-fn images_and_tools() {
-    needs!(SCRIPT, DOCKER, "bwrap", "skopeo", "unzip");
-    run("images.sh", &[]);
-}
-
-#[test]
-fn machine_images_from_a_packer_template() {
-    needs!(SCRIPT, SSHD, Installed("moto"), "ansible-playbook", "sudo");
-    run("packer.sh", &["moto"]);
 }
 
 #[test]
@@ -109,8 +89,32 @@ fn the_example_goes_from_a_push_to_a_new_version() {
     run("example.sh", &[]);
 }
 
-#[test]
-fn a_pinned_archive_runs_on_zookeeper() {
-    needs!(SCRIPT, Package("zookeeper"), "bazel", "haproxy");
-    crate::support::script::run("delivery/solr.sh", 3, &[], &[]);
+mod long {
+    use super::*;
+
+    #[test]
+    fn apt_installs_and_upgrades_from_a_repository() {
+        let clean_debian =
+            if full() { Need::All(&[Need::Installed("debian"), Need::Package("lintian")]) } else { Need::All(&[]) };
+        needs!(SCRIPT, Installed("app-wheels"), Package("nodejs"), clean_debian, "bwrap", "gpg", "haproxy", "npm");
+        run("repository.sh", &[]);
+    }
+
+    #[test]
+    fn images_and_tools() {
+        needs!(SCRIPT, DOCKER, "bwrap", "skopeo", "unzip");
+        run("images.sh", &[]);
+    }
+
+    #[test]
+    fn machine_images_from_a_packer_template() {
+        needs!(SCRIPT, SSHD, Installed("moto"), "ansible-playbook", "sudo");
+        run("packer.sh", &["moto"]);
+    }
+
+    #[test]
+    fn a_pinned_archive_runs_on_zookeeper() {
+        needs!(SCRIPT, Package("zookeeper"), "bazel", "haproxy");
+        crate::support::script::run("delivery/solr.sh", 3, &[], &[]);
+    }
 }

@@ -8,18 +8,6 @@ use crate::support::{Cluster, guide};
 use regrow_testing::needs;
 
 #[test]
-fn commits_over_ssh_with_github() {
-    needs!(SCRIPT, SSHD, "busybox", "etcdctl", "git", "haproxy", "iptables");
-    run("deploy/commits.sh", 2, &[], &[("TRANSPORT", "ssh".as_ref()), ("FORGE", "github".as_ref())]);
-}
-
-#[test]
-fn commits_over_http_with_gitlab() {
-    needs!(SCRIPT, "busybox", "etcdctl", "git", "haproxy", "iptables");
-    run("deploy/commits.sh", 2, &[], &[("TRANSPORT", "http".as_ref()), ("FORGE", "gitlab".as_ref())]);
-}
-
-#[test]
 fn a_real_gitea() {
     needs!(SCRIPT, Installed("gitea"), "busybox", "git");
     run("deploy/gitea.sh", 1, &["gitea"], &[]);
@@ -44,21 +32,9 @@ fn routes_from_a_commit() {
 }
 
 #[test]
-fn commits_are_built() {
-    needs!(SCRIPT, "age", "git", "node", "npm");
-    run("deploy/builds.sh", 1, &[], &[]);
-}
-
-#[test]
 fn branches_get_previews() {
     needs!(SCRIPT, "busybox", "git", "haproxy");
     run("deploy/previews.sh", 1, &[], &[]);
-}
-
-#[test]
-fn nodes_kills_and_full_disks() {
-    needs!(SCRIPT, "busybox", "etcdctl", "git");
-    run("deploy/nodes.sh", 2, &[], &[]);
 }
 
 /// Shows that the guide leads from an empty repository to a running service.
@@ -75,5 +51,33 @@ fn the_page_is_true() {
         shell.args(["-c", &script, support::program()]).current_dir(agent.path(""));
         shell.env("GIT_CONFIG_GLOBAL", agent.path("gitconfig")).env("no_proxy", "*");
         example.check("guide/git.md", &String::from_utf8_lossy(&shell.output().expect("sh runs").stdout));
+    }
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn commits_over_ssh_with_github() {
+        needs!(SCRIPT, SSHD, "busybox", "etcdctl", "git", "haproxy", "iptables");
+        run("deploy/commits.sh", 2, &[], &[("TRANSPORT", "ssh".as_ref()), ("FORGE", "github".as_ref())]);
+    }
+
+    #[test]
+    fn commits_over_http_with_gitlab() {
+        needs!(SCRIPT, "busybox", "etcdctl", "git", "haproxy", "iptables");
+        run("deploy/commits.sh", 2, &[], &[("TRANSPORT", "http".as_ref()), ("FORGE", "gitlab".as_ref())]);
+    }
+
+    #[test]
+    fn commits_are_built() {
+        needs!(SCRIPT, "age", "git", "node", "npm");
+        run("deploy/builds.sh", 1, &[], &[]);
+    }
+
+    #[test]
+    fn nodes_kills_and_full_disks() {
+        needs!(SCRIPT, "busybox", "etcdctl", "git");
+        run("deploy/nodes.sh", 2, &[], &[]);
     }
 }

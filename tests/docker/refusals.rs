@@ -41,18 +41,6 @@ fn version(node: &Node) -> String {
     node.engine.sh(&format!("docker cp {}:/version - | tar -xO", node.container("web")))
 }
 
-#[test]
-fn images_of_a_registry() {
-    needs!(DOCKER, "docker-registry");
-    pull_from_a_registry(Role::Control);
-}
-
-#[test]
-fn images_of_a_registry_on_a_worker() {
-    needs!(DOCKER, "docker-registry");
-    pull_from_a_registry(Role::Worker);
-}
-
 /// A refused login, a missing image, a moved tag, a full disk, a deleted image.
 fn pull_from_a_registry(role: Role) {
     let node = Node::start_as(role);
@@ -97,18 +85,6 @@ fn pull_from_a_registry(role: Role) {
     assert_eq!(engine.sh(&format!("grep -rl s3cret {} {} || test $? = 1", data.display(), log.display())), "");
 }
 
-#[test]
-fn a_port_in_use_and_a_stopped_docker() {
-    needs!(DOCKER);
-    take_a_port_and_stop_docker(Role::Control);
-}
-
-#[test]
-fn a_port_in_use_and_a_stopped_docker_on_a_worker() {
-    needs!(DOCKER);
-    take_a_port_and_stop_docker(Role::Worker);
-}
-
 /// A port in use, and a stopped Docker. A first start that fails does not make the data count as lost.
 fn take_a_port_and_stop_docker(role: Role) {
     let mut node = Node::start_as(role);
@@ -141,17 +117,45 @@ fn take_a_port_and_stop_docker(role: Role) {
     assert_eq!(engine.containers().len(), 1);
 }
 
-/// Docker hangs like this when a pause meets the start of a check's command.
-#[test]
-fn a_paused_container_is_stopped_while_docker_hangs() {
-    needs!(DOCKER);
-    let node = Node::start();
-    node.apply(&spec(BASE, "drain: 0s, stop: {grace: 1s}"));
-    let container = node.container("web");
-    let pid = node.engine.sh(&format!("docker inspect --format '{{{{.State.Pid}}}}' {container}"));
-    node.engine.sh(&format!("docker pause {container}; kill -STOP $(cat pid)"));
-    node.cluster.ok(&["group", "scale", "web", "0"]);
-    let ended = node.engine.try_sh(&format!("timeout 60 tail --pid {pid} -f /dev/null"));
-    node.engine.sh("kill -CONT $(cat pid)");
-    ended.expect("the container ends without Docker");
+mod long {
+    use super::*;
+
+    #[test]
+    fn images_of_a_registry() {
+        needs!(DOCKER, "docker-registry");
+        pull_from_a_registry(Role::Control);
+    }
+
+    #[test]
+    fn images_of_a_registry_on_a_worker() {
+        needs!(DOCKER, "docker-registry");
+        pull_from_a_registry(Role::Worker);
+    }
+
+    #[test]
+    fn a_port_in_use_and_a_stopped_docker() {
+        needs!(DOCKER);
+        take_a_port_and_stop_docker(Role::Control);
+    }
+
+    #[test]
+    fn a_port_in_use_and_a_stopped_docker_on_a_worker() {
+        needs!(DOCKER);
+        take_a_port_and_stop_docker(Role::Worker);
+    }
+
+    /// Docker hangs like this when a pause meets the start of a check's command.
+    #[test]
+    fn a_paused_container_is_stopped_while_docker_hangs() {
+        needs!(DOCKER);
+        let node = Node::start();
+        node.apply(&spec(BASE, "drain: 0s, stop: {grace: 1s}"));
+        let container = node.container("web");
+        let pid = node.engine.sh(&format!("docker inspect --format '{{{{.State.Pid}}}}' {container}"));
+        node.engine.sh(&format!("docker pause {container}; kill -STOP $(cat pid)"));
+        node.cluster.ok(&["group", "scale", "web", "0"]);
+        let ended = node.engine.try_sh(&format!("timeout 60 tail --pid {pid} -f /dev/null"));
+        node.engine.sh("kill -CONT $(cat pid)");
+        ended.expect("the container ends without Docker");
+    }
 }

@@ -40,59 +40,6 @@ fn whole(node: &Node, size: usize) -> Vec<String> {
     containers(&status, "web", "n1")
 }
 
-/// Scaling, a new image, a broken image and a killed agent lose no request.
-#[test]
-fn planned_changes_under_load_lose_nothing() {
-    needs!(DOCKER, "haproxy", "wrk");
-    let mut node = example(Role::Control);
-    node.engine.build("shop-web:2", "RUN touch /two");
-    node.engine.build("shop-web:3", r#"CMD ["sh", "-c", "echo no database >&2; exit 3"]"#);
-    let load = load(&node);
-    for size in [5, 2] {
-        node.cluster.ok(&["group", "scale", "web", &size.to_string(), "--wait", "60s"]);
-        whole(&node, size);
-    }
-    node.cluster.edit("regrow.yaml", "shop-web:1", "shop-web:2");
-    node.cluster.ok(&["apply", "--wait", "90s"]);
-    whole(&node, 3);
-
-    node.cluster.edit("regrow.yaml", "shop-web:2", "shop-web:3");
-    assert_has(&node.cluster.fails(1, &["apply", "--wait", "90s"]), "exited with code 3");
-    assert_has(&node.cluster.ok(&["logs", "web"]), "no database");
-    node.cluster.edit("regrow.yaml", "shop-web:3", "shop-web:2");
-    node.cluster.ok(&["apply", "--wait", "90s"]);
-    let before = whole(&node, 3);
-    for container in &before {
-        node.engine.sh(&format!("docker exec {container} test -e /two"));
-    }
-
-    node.kill_agent();
-    node.start_agent();
-    assert_eq!(whole(&node, 3), before, "the containers are adopted");
-    // Once more, in the middle of starts.
-    node.cluster.ok(&["group", "scale", "web", "5"]);
-    until("a container is created", || (node.engine.containers().len() > 3).then_some(()));
-    node.kill_agent();
-    node.start_agent();
-    whole(&node, 5);
-    assert_nothing_lost(load);
-
-    node.cluster.ok(&["down"]);
-    assert_eq!(node.engine.containers(), [""; 0]);
-}
-
-#[test]
-fn failures_under_load_are_repaired() {
-    needs!(DOCKER, "haproxy", "wrk");
-    fail_under_load(Role::Control);
-}
-
-#[test]
-fn failures_under_load_are_repaired_on_a_worker() {
-    needs!(DOCKER, "haproxy", "wrk");
-    fail_under_load(Role::Worker);
-}
-
 /// Whatever is done to a container or to Docker, the group returns to its size, and the events say what happened.
 fn fail_under_load(role: Role) {
     let mut node = example(role);
@@ -138,4 +85,61 @@ fn the_guide_is_true() {
         shell.current_dir(node.cluster.folder.path());
         shell.env("REGROW_DATA", node.cluster.path("data")).env("DOCKER_HOST", node.engine.url());
     });
+}
+
+mod long {
+    use super::*;
+
+    /// Scaling, a new image, a broken image and a killed agent lose no request.
+    #[test]
+    fn planned_changes_under_load_lose_nothing() {
+        needs!(DOCKER, "haproxy", "wrk");
+        let mut node = example(Role::Control);
+        node.engine.build("shop-web:2", "RUN touch /two");
+        node.engine.build("shop-web:3", r#"CMD ["sh", "-c", "echo no database >&2; exit 3"]"#);
+        let load = load(&node);
+        for size in [5, 2] {
+            node.cluster.ok(&["group", "scale", "web", &size.to_string(), "--wait", "60s"]);
+            whole(&node, size);
+        }
+        node.cluster.edit("regrow.yaml", "shop-web:1", "shop-web:2");
+        node.cluster.ok(&["apply", "--wait", "90s"]);
+        whole(&node, 3);
+
+        node.cluster.edit("regrow.yaml", "shop-web:2", "shop-web:3");
+        assert_has(&node.cluster.fails(1, &["apply", "--wait", "90s"]), "exited with code 3");
+        assert_has(&node.cluster.ok(&["logs", "web"]), "no database");
+        node.cluster.edit("regrow.yaml", "shop-web:3", "shop-web:2");
+        node.cluster.ok(&["apply", "--wait", "90s"]);
+        let before = whole(&node, 3);
+        for container in &before {
+            node.engine.sh(&format!("docker exec {container} test -e /two"));
+        }
+
+        node.kill_agent();
+        node.start_agent();
+        assert_eq!(whole(&node, 3), before, "the containers are adopted");
+        // Once more, in the middle of starts.
+        node.cluster.ok(&["group", "scale", "web", "5"]);
+        until("a container is created", || (node.engine.containers().len() > 3).then_some(()));
+        node.kill_agent();
+        node.start_agent();
+        whole(&node, 5);
+        assert_nothing_lost(load);
+
+        node.cluster.ok(&["down"]);
+        assert_eq!(node.engine.containers(), [""; 0]);
+    }
+
+    #[test]
+    fn failures_under_load_are_repaired() {
+        needs!(DOCKER, "haproxy", "wrk");
+        fail_under_load(Role::Control);
+    }
+
+    #[test]
+    fn failures_under_load_are_repaired_on_a_worker() {
+        needs!(DOCKER, "haproxy", "wrk");
+        fail_under_load(Role::Worker);
+    }
 }

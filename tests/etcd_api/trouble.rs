@@ -366,68 +366,6 @@ fn millions_of_operations_cost_little() {
     assert!(grown < KIB_MAX, "{grown} KiB");
 }
 
-/// Noise on every interface: what is no HTTP, broken HTTP/2, JSON and forms. Each ends its own request or connection with
-/// an error, nothing grows, and the agent serves on.
-#[test]
-fn noise_is_refused() {
-    needs!(PYTHON, "etcdctl");
-    const KIB_MAX: u64 = 64 * 1024;
-    let agent = Agent::start();
-    agent.ok(&["put", "a", "1"]);
-    let before = memory(&agent);
-    let mut random = Random(7);
-    let deep = "[".repeat(200_000);
-    let long = format!("{{\"key\":\"{}", "A".repeat(3_000_000));
-    for round in 0..60 {
-        let noise = random.bytes(1 + round * 37);
-        let text: String = noise.iter().map(|byte| char::from(b"{}[]\":,0aZ\\ "[usize::from(byte % 12)])).collect();
-        for path in ["kv/put", "kv/range", "kv/txn", "lease/grant", "maintenance/alarm"] {
-            let answer = post(&agent.endpoint, &format!("/v3/{path}"), &format!("{{\"key\":{text}"));
-            // Some noise is an object after all, with nothing in it that is known.
-            assert!([200, 400].contains(&answer.status), "{path} {text}: {answer:?}");
-        }
-        for path in ["watch", "lease/keepalive"] {
-            let answer = post(&agent.endpoint, &format!("/v3/{path}"), &format!("[{text}"));
-            assert_eq!(answer.status, 400, "{path} {text}");
-        }
-        let form: String = noise.iter().map(|byte| format!("%{byte:02x}=&{}", char::from(b'a' + byte % 26))).collect();
-        let answer = ask(&agent.endpoint, "PUT", &format!("/v2/keys/{:x}?{form}", round), &form);
-        assert!(answer.status < 500, "{answer:?}");
-        // HTTP/2 with frames of noise, and noise that is no HTTP.
-        let frame =
-            [&[0, 0, noise.len() as u8, noise[0] % 12, noise[noise.len() / 2], 0, 0, 0, 1][..], &noise].concat();
-        for bytes in [&[&b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0"[..], &frame].concat(), &noise] {
-            let mut stream = std::net::TcpStream::connect(&agent.endpoint).expect("it listens");
-            stream.set_read_timeout(Some(crate::support::LONG)).expect("a timeout");
-            // It may hang up at any time.
-            let _ = stream.write_all(bytes);
-            let _ = stream.shutdown(std::net::Shutdown::Write);
-            let _ = stream.read_to_end(&mut Vec::new());
-        }
-    }
-    for text in [&deep[..], &format!("{{\"success\":{deep}"), &long] {
-        assert_eq!(post(&agent.endpoint, "/v3/kv/txn", text).status, 400);
-        assert_eq!(post(&agent.endpoint, "/v3/watch", text).status, 400);
-    }
-    // Half a request, and no more: others are not kept waiting.
-    let half: Vec<_> = (0..100).map(|_| open(&agent.endpoint, "/v3/kv/put", "{\"key\":", "x-more: ")).collect();
-    assert_eq!(agent.ok(&["get", "a"]), "a\n1\n");
-    let grown = memory(&agent).saturating_sub(before);
-    eprintln!("after noise: {grown} KiB");
-    assert!(grown < KIB_MAX, "{grown} KiB");
-    assert!(!agent.cluster.log().contains("panicked"), "{}", agent.cluster.log());
-    drop(half);
-    // Messages of gRPC that are none, for every call, by a client that cannot be told from a good one.
-    let mut client = python::script(python::CURRENT, "noise.py");
-    let (host, port) = agent.endpoint.rsplit_once(':').expect("an address");
-    let output = client.args([host, port]).output().expect("python runs");
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    assert_eq!(agent.ok(&["get", "a"]), "a\n1\n");
-    let grown = memory(&agent).saturating_sub(before);
-    assert!(grown < 4 * KIB_MAX, "{grown} KiB");
-    assert!(!agent.cluster.log().contains("panicked"), "{}", agent.cluster.log());
-}
-
 /// Xorshift, so that a failure can be repeated.
 struct Random(u64);
 
@@ -440,5 +378,72 @@ impl Random {
             self.0 as u8
         };
         (0..count).map(|_| next()).collect()
+    }
+}
+
+mod long {
+    use super::*;
+
+    /// Noise on every interface: what is no HTTP, broken HTTP/2, JSON and forms. Each ends its own request or connection with
+    /// an error, nothing grows, and the agent serves on.
+    #[test]
+    fn noise_is_refused() {
+        needs!(PYTHON, "etcdctl");
+        const KIB_MAX: u64 = 64 * 1024;
+        let agent = Agent::start();
+        agent.ok(&["put", "a", "1"]);
+        let before = memory(&agent);
+        let mut random = Random(7);
+        let deep = "[".repeat(200_000);
+        let long = format!("{{\"key\":\"{}", "A".repeat(3_000_000));
+        for round in 0..60 {
+            let noise = random.bytes(1 + round * 37);
+            let text: String = noise.iter().map(|byte| char::from(b"{}[]\":,0aZ\\ "[usize::from(byte % 12)])).collect();
+            for path in ["kv/put", "kv/range", "kv/txn", "lease/grant", "maintenance/alarm"] {
+                let answer = post(&agent.endpoint, &format!("/v3/{path}"), &format!("{{\"key\":{text}"));
+                // Some noise is an object after all, with nothing in it that is known.
+                assert!([200, 400].contains(&answer.status), "{path} {text}: {answer:?}");
+            }
+            for path in ["watch", "lease/keepalive"] {
+                let answer = post(&agent.endpoint, &format!("/v3/{path}"), &format!("[{text}"));
+                assert_eq!(answer.status, 400, "{path} {text}");
+            }
+            let form: String =
+                noise.iter().map(|byte| format!("%{byte:02x}=&{}", char::from(b'a' + byte % 26))).collect();
+            let answer = ask(&agent.endpoint, "PUT", &format!("/v2/keys/{:x}?{form}", round), &form);
+            assert!(answer.status < 500, "{answer:?}");
+            // HTTP/2 with frames of noise, and noise that is no HTTP.
+            let frame =
+                [&[0, 0, noise.len() as u8, noise[0] % 12, noise[noise.len() / 2], 0, 0, 0, 1][..], &noise].concat();
+            for bytes in [&[&b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0"[..], &frame].concat(), &noise] {
+                let mut stream = std::net::TcpStream::connect(&agent.endpoint).expect("it listens");
+                stream.set_read_timeout(Some(crate::support::LONG)).expect("a timeout");
+                // It may hang up at any time.
+                let _ = stream.write_all(bytes);
+                let _ = stream.shutdown(std::net::Shutdown::Write);
+                let _ = stream.read_to_end(&mut Vec::new());
+            }
+        }
+        for text in [&deep[..], &format!("{{\"success\":{deep}"), &long] {
+            assert_eq!(post(&agent.endpoint, "/v3/kv/txn", text).status, 400);
+            assert_eq!(post(&agent.endpoint, "/v3/watch", text).status, 400);
+        }
+        // Half a request, and no more: others are not kept waiting.
+        let half: Vec<_> = (0..100).map(|_| open(&agent.endpoint, "/v3/kv/put", "{\"key\":", "x-more: ")).collect();
+        assert_eq!(agent.ok(&["get", "a"]), "a\n1\n");
+        let grown = memory(&agent).saturating_sub(before);
+        eprintln!("after noise: {grown} KiB");
+        assert!(grown < KIB_MAX, "{grown} KiB");
+        assert!(!agent.cluster.log().contains("panicked"), "{}", agent.cluster.log());
+        drop(half);
+        // Messages of gRPC that are none, for every call, by a client that cannot be told from a good one.
+        let mut client = python::script(python::CURRENT, "noise.py");
+        let (host, port) = agent.endpoint.rsplit_once(':').expect("an address");
+        let output = client.args([host, port]).output().expect("python runs");
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        assert_eq!(agent.ok(&["get", "a"]), "a\n1\n");
+        let grown = memory(&agent).saturating_sub(before);
+        assert!(grown < 4 * KIB_MAX, "{grown} KiB");
+        assert!(!agent.cluster.log().contains("panicked"), "{}", agent.cluster.log());
     }
 }

@@ -293,146 +293,156 @@ fn python_serfclient() {
     assert!(output.status.success(), "{}{}", both(&output), agent.log());
 }
 
-/// Three real `serf` agents and three of ours, in one encrypted cluster on six hosts. All see all with their tags; each
-/// kind of event and query goes both ways; a leave, a SIGKILL and a return of either kind are seen alike; keys are
-/// rotated by `serf keys`.
-#[test]
-fn six_hosts_with_serf() {
-    needs!(NAMESPACES, "serf");
-    let hosts = Hosts::make(6);
-    let mut ours: Vec<Cluster> = (1..=3).map(|_| Cluster::empty()).collect();
-    let theirs = tempfile::tempdir().expect("a folder");
-    let mut scripts: Vec<PathBuf> = ours.iter().map(handler).collect();
-    let mut serfs: Vec<std::process::Child> = Vec::new();
-    let start_ours = |cluster: &mut Cluster, host: u8| {
-        cluster.write("gossip.key", &(KEYS[0].to_owned() + "\n"));
-        let words = ["agent", "--node", &format!("n{host}"), "--encrypt", "gossip.key", "--tag", "role=web"];
-        let bind = format!("{}:7946", Hosts::address(host));
-        let handler = format!("/bin/sh {}", cluster.path("handler.sh").display());
-        let more = ["--gossip", &bind, "--rpc", "127.0.0.1:7373", "--event-handler", &handler];
-        cluster.start_on(&hosts, host, &[&words[..], &more[..], &["--join", "10.77.0.1,10.77.0.4"]].concat());
-    };
-    let start_serf = |host: u8| {
-        let folder = theirs.path().join(format!("n{host}"));
-        std::fs::create_dir_all(&folder).expect("a folder");
-        let script = folder.join("handler.sh");
-        std::fs::copy(&scripts[0], &script).expect("copied");
-        let mut command = hosts.command(host, "serf");
-        command.args(["agent", &format!("-node=n{host}"), &format!("-bind={}", Hosts::address(host)), "-profile=lan"]);
-        command.args([&format!("-encrypt={}", KEYS[0]), "-tag", "role=db", "-retry-join=10.77.0.1"]);
-        command.arg(format!("-event-handler=/bin/sh {}", script.display()));
-        let log = std::fs::OpenOptions::new().create(true).append(true).open(folder.join("log")).expect("a log");
-        command.stdout(log.try_clone().expect("a copy")).stderr(log).spawn().expect("serf starts")
-    };
-    for (cluster, host) in ours.iter_mut().zip(1..) {
-        start_ours(cluster, host);
-    }
-    // Serf tries again only after 30 s.
-    door(&ours[0], "gossip");
-    serfs.extend((4..=6).map(start_serf));
-    scripts.extend((4..=6).map(|host| theirs.path().join(format!("n{host}/handler.sh"))));
-    let told = |host: u8| -> String {
-        std::fs::read_to_string(scripts[usize::from(host) - 1].with_file_name("told")).unwrap_or_default()
-    };
-    // Every host is asked in the same way, by the `serf` command: ours answer as Serf's do.
-    let serf = |host: u8, words: &[&str]| hosts.run(host, "serf", words);
-    let sees = |host: u8, name: &str, status: &str| {
-        let said = both(&serf(host, &["members"]));
-        said.lines().any(|line| line.starts_with(&format!("{name} ")) && line.contains(status))
-    };
-    let all_see = |name: &str, status: &str, but: u8| {
-        until(&format!("all see {name} as {status}"), || {
-            (1..=6).filter(|host| *host != but).all(|host| sees(host, name, status)).then_some(())
-        });
-    };
-    for host in 1..=6 {
-        all_see(&format!("n{host}"), "alive", 0);
-    }
-    for host in 1..=6 {
-        let members = both(&serf(host, &["members"]));
-        let with = |role: &str| members.lines().filter(|line| line.contains(&format!("role={role}"))).count();
-        assert_eq!((with("web"), with("db")), (3, 3), "n{host}: {members}");
-    }
+mod long {
+    use super::*;
 
-    // Events and queries, both ways.
-    for from in [1, 4] {
-        let payload = format!("from-n{from}");
-        assert!(serf(from, &["event", "-coalesce=false", "deploy", &payload]).status.success());
+    /// Three real `serf` agents and three of ours, in one encrypted cluster on six hosts. All see all with their tags; each
+    /// kind of event and query goes both ways; a leave, a SIGKILL and a return of either kind are seen alike; keys are
+    /// rotated by `serf keys`.
+    #[test]
+    fn six_hosts_with_serf() {
+        needs!(NAMESPACES, "serf");
+        let hosts = Hosts::make(6);
+        let mut ours: Vec<Cluster> = (1..=3).map(|_| Cluster::empty()).collect();
+        let theirs = tempfile::tempdir().expect("a folder");
+        let mut scripts: Vec<PathBuf> = ours.iter().map(handler).collect();
+        let mut serfs: Vec<std::process::Child> = Vec::new();
+        let start_ours = |cluster: &mut Cluster, host: u8| {
+            cluster.write("gossip.key", &(KEYS[0].to_owned() + "\n"));
+            let words = ["agent", "--node", &format!("n{host}"), "--encrypt", "gossip.key", "--tag", "role=web"];
+            let bind = format!("{}:7946", Hosts::address(host));
+            let handler = format!("/bin/sh {}", cluster.path("handler.sh").display());
+            let more = ["--gossip", &bind, "--rpc", "127.0.0.1:7373", "--event-handler", &handler];
+            cluster.start_on(&hosts, host, &[&words[..], &more[..], &["--join", "10.77.0.1,10.77.0.4"]].concat());
+        };
+        let start_serf = |host: u8| {
+            let folder = theirs.path().join(format!("n{host}"));
+            std::fs::create_dir_all(&folder).expect("a folder");
+            let script = folder.join("handler.sh");
+            std::fs::copy(&scripts[0], &script).expect("copied");
+            let mut command = hosts.command(host, "serf");
+            command.args([
+                "agent",
+                &format!("-node=n{host}"),
+                &format!("-bind={}", Hosts::address(host)),
+                "-profile=lan",
+            ]);
+            command.args([&format!("-encrypt={}", KEYS[0]), "-tag", "role=db", "-retry-join=10.77.0.1"]);
+            command.arg(format!("-event-handler=/bin/sh {}", script.display()));
+            let log = std::fs::OpenOptions::new().create(true).append(true).open(folder.join("log")).expect("a log");
+            command.stdout(log.try_clone().expect("a copy")).stderr(log).spawn().expect("serf starts")
+        };
+        for (cluster, host) in ours.iter_mut().zip(1..) {
+            start_ours(cluster, host);
+        }
+        // Serf tries again only after 30 s.
+        door(&ours[0], "gossip");
+        serfs.extend((4..=6).map(start_serf));
+        scripts.extend((4..=6).map(|host| theirs.path().join(format!("n{host}/handler.sh"))));
+        let told = |host: u8| -> String {
+            std::fs::read_to_string(scripts[usize::from(host) - 1].with_file_name("told")).unwrap_or_default()
+        };
+        // Every host is asked in the same way, by the `serf` command: ours answer as Serf's do.
+        let serf = |host: u8, words: &[&str]| hosts.run(host, "serf", words);
+        let sees = |host: u8, name: &str, status: &str| {
+            let said = both(&serf(host, &["members"]));
+            said.lines().any(|line| line.starts_with(&format!("{name} ")) && line.contains(status))
+        };
+        let all_see = |name: &str, status: &str, but: u8| {
+            until(&format!("all see {name} as {status}"), || {
+                (1..=6).filter(|host| *host != but).all(|host| sees(host, name, status)).then_some(())
+            });
+        };
         for host in 1..=6 {
-            until("its handler has seen the event", || told(host).contains(&payload).then_some(()));
+            all_see(&format!("n{host}"), "alive", 0);
         }
-        let answers = both(&serf(from, &["query", "-timeout=3s", "load", "now"]));
         for host in 1..=6 {
-            assert!(answers.contains(&format!("Response from 'n{host}': answer of n{host}")), "n{from}: {answers}");
+            let members = both(&serf(host, &["members"]));
+            let with = |role: &str| members.lines().filter(|line| line.contains(&format!("role={role}"))).count();
+            assert_eq!((with("web"), with("db")), (3, 3), "n{host}: {members}");
         }
-        let some = both(&serf(from, &["query", "-timeout=1s", "-tag", "role=db", "load"]));
-        assert!(some.contains("Total Responses: 3"), "{some}");
-    }
 
-    // Keys, rotated from either side.
-    for (from, (old, new)) in [(1, (KEYS[0], KEYS[1])), (4, (KEYS[1], KEYS[2]))] {
-        for words in [["keys", "-install", new], ["keys", "-use", new], ["keys", "-remove", old]] {
-            // Gossip reaches each host with high probability only; Serf says then to try again.
-            until(&format!("all hosts have done {words:?}"), || serf(from, &words).status.success().then_some(()));
+        // Events and queries, both ways.
+        for from in [1, 4] {
+            let payload = format!("from-n{from}");
+            assert!(serf(from, &["event", "-coalesce=false", "deploy", &payload]).status.success());
+            for host in 1..=6 {
+                until("its handler has seen the event", || told(host).contains(&payload).then_some(()));
+            }
+            let answers = both(&serf(from, &["query", "-timeout=3s", "load", "now"]));
+            for host in 1..=6 {
+                assert!(answers.contains(&format!("Response from 'n{host}': answer of n{host}")), "n{from}: {answers}");
+            }
+            let some = both(&serf(from, &["query", "-timeout=1s", "-tag", "role=db", "load"]));
+            assert!(some.contains("Total Responses: 3"), "{some}");
         }
-        let listed = until("all hosts list their keys", || {
-            Some(serf(from, &["keys", "-list"])).filter(|it| it.status.success())
-        });
-        let listed = both(&listed);
-        assert!(listed.contains(&format!("{new}  [6/6]")) && !listed.contains(old), "{listed}");
-    }
 
-    // A leave, a SIGKILL, and the return of one of each kind.
-    assert!(serf(2, &["leave"]).status.success());
-    assert!(serf(5, &["leave"]).status.success());
-    for name in ["n2", "n5"] {
-        let gone = if name == "n2" { 2 } else { 5 };
-        until(&format!("all see that {name} has left"), || {
-            (1..=6)
-                .filter(|host| ![2, 5].contains(host) && *host != gone)
-                .all(|host| sees(host, name, "left"))
-                .then_some(())
-        });
-    }
-    let _ = serfs[1].wait();
-    ours[2].kill_agent();
-    let sixth = &mut serfs[2];
-    support::kill_group(&hosts, 6, "serf");
-    let _ = sixth.wait();
-    for name in ["n3", "n6"] {
-        until(&format!("all see that {name} has failed"), || {
-            [1, 4].into_iter().all(|host| sees(host, name, "failed")).then_some(())
-        });
-    }
-    // What was seen of each is the same on both sides. Serf gathers its news for a while before it tells.
-    for (kind, name) in [("leave", "n2"), ("leave", "n5"), ("failed", "n3"), ("failed", "n6")] {
-        for host in [1, 4] {
-            until(&format!("n{host} is told that {name}: {kind}"), || {
-                let told = told(host);
-                told.lines()
-                    .any(|line| line.starts_with(&format!("member-{kind} ")) && line.contains(name))
+        // Keys, rotated from either side.
+        for (from, (old, new)) in [(1, (KEYS[0], KEYS[1])), (4, (KEYS[1], KEYS[2]))] {
+            for words in [["keys", "-install", new], ["keys", "-use", new], ["keys", "-remove", old]] {
+                // Gossip reaches each host with high probability only; Serf says then to try again.
+                until(&format!("all hosts have done {words:?}"), || serf(from, &words).status.success().then_some(()));
+            }
+            let listed = until("all hosts list their keys", || {
+                Some(serf(from, &["keys", "-list"])).filter(|it| it.status.success())
+            });
+            let listed = both(&listed);
+            assert!(listed.contains(&format!("{new}  [6/6]")) && !listed.contains(old), "{listed}");
+        }
+
+        // A leave, a SIGKILL, and the return of one of each kind.
+        assert!(serf(2, &["leave"]).status.success());
+        assert!(serf(5, &["leave"]).status.success());
+        for name in ["n2", "n5"] {
+            let gone = if name == "n2" { 2 } else { 5 };
+            until(&format!("all see that {name} has left"), || {
+                (1..=6)
+                    .filter(|host| ![2, 5].contains(host) && *host != gone)
+                    .all(|host| sees(host, name, "left"))
                     .then_some(())
             });
         }
-    }
-    // The returned take their key from what they knew: ours from its file, Serf's from its flag.
-    ours[1].ok(&["serf", "join", "10.77.0.1"]);
-    let words = ["agent", "--node", "n3", "--encrypt", "gossip.key", "--tag", "role=web", "--gossip", "10.77.0.3:7946"];
-    ours[2].start_on(&hosts, 3, &[&words[..], &["--rpc", "127.0.0.1:7373"]].concat());
-    let back = |host: u8| {
-        let folder = theirs.path().join(format!("n{host}"));
-        let mut command = hosts.command(host, "serf");
-        command.args(["agent", &format!("-node=n{host}"), &format!("-bind={}", Hosts::address(host))]);
-        command.args([&format!("-encrypt={}", KEYS[2]), "-tag", "role=db", "-retry-join=10.77.0.1"]);
-        let log = std::fs::File::create(folder.join("log2")).expect("a log");
-        command.stdout(log.try_clone().expect("a copy")).stderr(log).spawn().expect("serf starts")
-    };
-    serfs.extend([5, 6].map(back));
-    for host in [2, 3, 5, 6] {
-        all_see(&format!("n{host}"), "alive", 0);
-    }
-    for serf in &mut serfs {
-        let _ = serf.kill();
-        let _ = serf.wait();
+        let _ = serfs[1].wait();
+        ours[2].kill_agent();
+        let sixth = &mut serfs[2];
+        support::kill_group(&hosts, 6, "serf");
+        let _ = sixth.wait();
+        for name in ["n3", "n6"] {
+            until(&format!("all see that {name} has failed"), || {
+                [1, 4].into_iter().all(|host| sees(host, name, "failed")).then_some(())
+            });
+        }
+        // What was seen of each is the same on both sides. Serf gathers its news for a while before it tells.
+        for (kind, name) in [("leave", "n2"), ("leave", "n5"), ("failed", "n3"), ("failed", "n6")] {
+            for host in [1, 4] {
+                until(&format!("n{host} is told that {name}: {kind}"), || {
+                    let told = told(host);
+                    told.lines()
+                        .any(|line| line.starts_with(&format!("member-{kind} ")) && line.contains(name))
+                        .then_some(())
+                });
+            }
+        }
+        // The returned take their key from what they knew: ours from its file, Serf's from its flag.
+        ours[1].ok(&["serf", "join", "10.77.0.1"]);
+        let words =
+            ["agent", "--node", "n3", "--encrypt", "gossip.key", "--tag", "role=web", "--gossip", "10.77.0.3:7946"];
+        ours[2].start_on(&hosts, 3, &[&words[..], &["--rpc", "127.0.0.1:7373"]].concat());
+        let back = |host: u8| {
+            let folder = theirs.path().join(format!("n{host}"));
+            let mut command = hosts.command(host, "serf");
+            command.args(["agent", &format!("-node=n{host}"), &format!("-bind={}", Hosts::address(host))]);
+            command.args([&format!("-encrypt={}", KEYS[2]), "-tag", "role=db", "-retry-join=10.77.0.1"]);
+            let log = std::fs::File::create(folder.join("log2")).expect("a log");
+            command.stdout(log.try_clone().expect("a copy")).stderr(log).spawn().expect("serf starts")
+        };
+        serfs.extend([5, 6].map(back));
+        for host in [2, 3, 5, 6] {
+            all_see(&format!("n{host}"), "alive", 0);
+        }
+        for serf in &mut serfs {
+            let _ = serf.kill();
+            let _ = serf.wait();
+        }
     }
 }

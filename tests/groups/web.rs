@@ -90,18 +90,6 @@ fn quick_to_restart() -> (Cluster, u16) {
     (cluster, front)
 }
 
-/// The instances are killed in turn, twelve times: with redispatch no request fails, and each grows back in its slot.
-#[test]
-fn deaths_under_load_lose_nothing() {
-    needs!(WEB, "wrk");
-    let (mut cluster, front) = quick_to_restart();
-    cluster.up_healthy();
-    let load = Load::start(front, LONG_SECONDS);
-    (0..12).for_each(|kill| kill_one(&cluster, kill % 3));
-    let report = load.end();
-    assert!(report.requests > 0 && report.refused == 0 && report.broken == 0, "{}", report.text);
-}
-
 /// Without redispatch a death costs what was in flight on the killed instance, and nothing that comes after.
 #[test]
 fn deaths_without_redispatch_cost_what_was_in_flight() {
@@ -225,4 +213,20 @@ fn a_large_spec_is_applied_whole() {
     cluster.write_spec(&spec(2, 1));
     cluster.ok(&["apply"]);
     cluster.until_status("one is left", |_| groups(&cluster) == 1);
+}
+
+mod long {
+    use super::*;
+
+    /// The instances are killed in turn, twelve times: with redispatch no request fails, and each grows back in its slot.
+    #[test]
+    fn deaths_under_load_lose_nothing() {
+        needs!(WEB, "wrk");
+        let (mut cluster, front) = quick_to_restart();
+        cluster.up_healthy();
+        let load = Load::start(front, LONG_SECONDS);
+        (0..12).for_each(|kill| kill_one(&cluster, kill % 3));
+        let report = load.end();
+        assert!(report.requests > 0 && report.refused == 0 && report.broken == 0, "{}", report.text);
+    }
 }

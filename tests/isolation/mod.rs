@@ -13,33 +13,15 @@ fn every_process_of_an_app_is_in_its_sandbox() {
 }
 
 #[test]
-fn a_sandbox_keeps_data_and_changes_no_release() {
-    needs!(SCRIPT, "busybox");
-    run("isolation/files.sh", 1, &[], &[]);
-}
-
-#[test]
 fn nothing_runs_where_a_sandbox_cannot_be_had() {
     needs!(SCRIPT);
     run("isolation/unavailable.sh", 1, &[], &[]);
 }
 
 #[test]
-fn a_container_gains_no_privileges() {
-    needs!(SCRIPT, DOCKER, "busybox");
-    run("isolation/containers.sh", 1, &[], &[]);
-}
-
-#[test]
 fn the_ports_of_processes_are_closed() {
     needs!(PRIVATE, "git");
     run("isolation/ports.sh", 3, &[], &[]);
-}
-
-#[test]
-fn the_ports_of_containers_are_closed() {
-    needs!(PRIVATE, DOCKER);
-    run("isolation/container_ports.sh", 3, &[], &[]);
 }
 
 #[test]
@@ -62,18 +44,6 @@ fn the_binary_is_position_independent() {
     let binary = std::fs::File::open(crate::support::program()).expect("the binary");
     binary.read_exact_at(&mut file_type, 16).expect("an ELF header");
     assert_eq!(u16::from_ne_bytes(file_type), ET_DYN);
-}
-
-#[test]
-fn a_packaged_server_runs_and_a_closed_port_is_explained() {
-    needs!(SCRIPT, "busybox", "iptables", "pg_ctlcluster");
-    run("isolation/packaged.sh", 1, &[], &[]);
-}
-
-#[test]
-fn a_token_reaches_only_its_app() {
-    needs!(SCRIPT, "haproxy", "perl", "slapd");
-    run("isolation/tokens.sh", 2, &[], &[]);
 }
 
 #[test]
@@ -100,4 +70,38 @@ fn a_greedy_app_costs_its_neighbour_no_request() {
 fn a_sandbox_cuts_no_tunnel_of_the_kernel() {
     needs!(SCRIPT);
     run("isolation/tunnels.sh", 1, &[], &[("VM", installed("vm").as_os_str())]);
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn a_sandbox_keeps_data_and_changes_no_release() {
+        needs!(SCRIPT, "busybox");
+        run("isolation/files.sh", 1, &[], &[]);
+    }
+
+    #[test]
+    fn a_container_gains_no_privileges() {
+        needs!(SCRIPT, DOCKER, "busybox");
+        run("isolation/containers.sh", 1, &[], &[]);
+    }
+
+    #[test]
+    fn the_ports_of_containers_are_closed() {
+        needs!(PRIVATE, DOCKER);
+        run("isolation/container_ports.sh", 3, &[], &[]);
+    }
+
+    #[test]
+    fn a_packaged_server_runs_and_a_closed_port_is_explained() {
+        needs!(SCRIPT, "busybox", "iptables", "pg_ctlcluster");
+        run("isolation/packaged.sh", 1, &[], &[]);
+    }
+
+    #[test]
+    fn a_token_reaches_only_its_app() {
+        needs!(SCRIPT, "haproxy", "perl", "slapd");
+        run("isolation/tokens.sh", 2, &[], &[]);
+    }
 }

@@ -132,84 +132,6 @@ fn every_endpoint_by_curl() {
     assert_eq!(site.place("dev-web.eip").as_deref(), Some("i-0123456789abcdef0\n"));
 }
 
-/// Shows each state of the results: in line behind the host's other run, under way, failed, recap of a failure, and unknown.
-#[test]
-fn every_state_by_curl() {
-    needs!(SSHD, "ansible-playbook", "curl", "python3");
-    let site = Site::start(46);
-    site.cluster.write("roles/motd/tasks/main.yml", "- wait_for: {path: '{{ place }}/go', timeout: 60}\n");
-    let first = site.id(&["-d", "host=dev0&role=motd&env=dev"], "/ansible/role/");
-    let second = site.id(&["-d", "host=dev0&role=web&env=dev"], "/ansible/role");
-    until("the first is under way", || (site.results(&first) == "waiting").then_some(()));
-    assert_eq!(site.results(&second), "in-queue");
-    assert_eq!(site.curl(&[], &format!("/ansible/results/{second}")).1, r#"{"status":"in-queue"}"#);
-    let why = site.cluster.ok(&["job", "status", &second]);
-    assert!(why.contains(&first), "it does not say for what it waits: {why}");
-    std::fs::create_dir_all(site.cluster.path("place")).expect("a folder");
-    site.cluster.write("place/go", "");
-    assert!(site.recap(&first)["dev0"]["ok"].as_u64() >= Some(1));
-    assert_eq!(site.recap(&second)["dev0"]["failures"], 0);
-    let failed = site.id(&["-d", "host=dev0&role=no-such-role&env=dev"], "/ansible/role/");
-    until("it has failed", || (site.results(&failed) == "failed").then_some(()));
-    let bad = site.id(&["-G", "-d", "host=dev2", "-d", "mod=command", "-d", "args=false"], "/ansible/adhoc/");
-    assert_eq!(site.recap(&bad)["dev2"]["failures"], 1);
-    assert_eq!(site.curl(&[], "/ansible/results/0000000000000000").0, 404);
-    for (words, path) in [
-        (vec!["-d", "host=dev0;reboot&role=web"], "/ansible/role/"),
-        (vec!["-d", "role=web"], "/ansible/role/"),
-        (vec!["-d", "host=dev0&role=web&surprise=1"], "/ansible/role/"),
-        (vec!["-d", "host=dev0&role=web&env=staging"], "/ansible/role/"),
-        (vec!["-d", "instance_id=i-1;id&role=web"], "/ansible/set_eip/"),
-        (vec!["-H", "Origin: http://evil.example", "-d", "host=dev0&role=web"], "/ansible/role/"),
-    ] {
-        let (status, text) = site.curl(&words, path);
-        assert!((400..500).contains(&status), "{words:?}: {status} {text}");
-    }
-}
-
-/// Shows the same by the command line and by the API: submit, follow, list, rerun on the hosts that failed.
-#[test]
-fn by_the_command_line_and_the_api() {
-    needs!(SSHD, "ansible-playbook", "curl", "python3");
-    let site = Site::start(47);
-    let out = site.cluster.ok(&["job", "run", "ansible-role", "host=dev3", "role=motd,web", "env=dev"]);
-    assert!(out.contains("the page") && out.contains("dev3"), "{out}");
-    let run = r#"{"job": "ansible-update-code", "parameters": {"tags": ["api"], "env": "dev"}, "key": "once"}"#;
-    let submit = || site.curl(&["-H", "content-type: application/json", "-d", run], "/api/runs");
-    let (status, accepted) = submit();
-    assert_eq!(status, 200, "{accepted}");
-    let accepted: Value = serde_json::from_str(&accepted).expect("JSON");
-    let id = accepted["id"].as_str().expect("an id").to_owned();
-    assert_eq!(serde_json::from_str::<Value>(&submit().1).expect("JSON")["id"], accepted["id"], "once is once");
-    let (_, events) = site.curl(&["-N"], &format!("/api/runs/{id}/events"));
-    assert!(
-        events.contains("event: line") && events.contains("\"outcome\":\"changed\"") && events.contains("event: end"),
-        "{events}"
-    );
-    let (_, run) = site.curl(&[], &format!("/api/runs/{id}"));
-    let run: Value = serde_json::from_str(&run).expect("JSON");
-    assert_eq!((&run["state"], &run["result"]["recap"]["dev0"]["failures"]), (&"succeeded".into(), &0.into()), "{run}");
-    site.cluster.write(
-        "roles/web/tasks/main.yml",
-        "- command: 'false'\n  when: inventory_hostname == 'dev1' and not ('/tmp/no' is exists)\n",
-    );
-    let script = "- hosts: all\n  gather_facts: false\n  tasks:\n    - shell: 'test $(cat {{ place }}/{{ inventory_hostname }}.state) = good'\n      tags: [state]\n";
-    site.cluster.write("update-code.yaml", script);
-    for host in 0..HOSTS_EACH {
-        site.cluster.write(&format!("place/dev{host}.state"), if host == 2 { "bad" } else { "good" });
-    }
-    let output = site.cluster.run(&["job", "run", "ansible-update-code", "tags=state", "env=dev"]);
-    assert_eq!(output.status.code(), Some(1), "{}", String::from_utf8_lossy(&output.stdout));
-    let runs: Value =
-        serde_json::from_str(&site.cluster.ok(&["job", "runs", "ansible-update-code", "--state", "failed", "--json"]))
-            .expect("JSON");
-    let failed = runs[0]["id"].as_str().expect("an id").to_owned();
-    site.cluster.write("place/dev2.state", "good");
-    let out = site.cluster.ok(&["job", "retry", &failed, "--failed-hosts"]);
-    assert!(out.contains("dev2") && !out.contains("dev1"), "{out}");
-    assert!(!site.hosts.log().is_empty(), "real sshds were spoken to");
-}
-
 /// What somebody might send to have something else done. `MADE` stands for a file that must not come to be.
 const HOSTILE: [&str; 14] = [
     "x; touch MADE",
@@ -301,4 +223,98 @@ fn webhooks() {
     let runs: Value =
         serde_json::from_str(&site.cluster.ok(&["job", "runs", "ansible-update-code", "--json"])).expect("JSON");
     assert_eq!(runs.as_array().map(Vec::len), Some(1), "{runs}");
+}
+
+mod long {
+    use super::*;
+
+    /// Shows each state of the results: in line behind the host's other run, under way, failed, recap of a failure, and unknown.
+    #[test]
+    fn every_state_by_curl() {
+        needs!(SSHD, "ansible-playbook", "curl", "python3");
+        let site = Site::start(46);
+        site.cluster.write("roles/motd/tasks/main.yml", "- wait_for: {path: '{{ place }}/go', timeout: 60}\n");
+        let first = site.id(&["-d", "host=dev0&role=motd&env=dev"], "/ansible/role/");
+        let second = site.id(&["-d", "host=dev0&role=web&env=dev"], "/ansible/role");
+        until("the first is under way", || (site.results(&first) == "waiting").then_some(()));
+        assert_eq!(site.results(&second), "in-queue");
+        assert_eq!(site.curl(&[], &format!("/ansible/results/{second}")).1, r#"{"status":"in-queue"}"#);
+        let why = site.cluster.ok(&["job", "status", &second]);
+        assert!(why.contains(&first), "it does not say for what it waits: {why}");
+        std::fs::create_dir_all(site.cluster.path("place")).expect("a folder");
+        site.cluster.write("place/go", "");
+        assert!(site.recap(&first)["dev0"]["ok"].as_u64() >= Some(1));
+        assert_eq!(site.recap(&second)["dev0"]["failures"], 0);
+        let failed = site.id(&["-d", "host=dev0&role=no-such-role&env=dev"], "/ansible/role/");
+        until("it has failed", || (site.results(&failed) == "failed").then_some(()));
+        let bad = site.id(&["-G", "-d", "host=dev2", "-d", "mod=command", "-d", "args=false"], "/ansible/adhoc/");
+        assert_eq!(site.recap(&bad)["dev2"]["failures"], 1);
+        assert_eq!(site.curl(&[], "/ansible/results/0000000000000000").0, 404);
+        for (words, path) in [
+            (vec!["-d", "host=dev0;reboot&role=web"], "/ansible/role/"),
+            (vec!["-d", "role=web"], "/ansible/role/"),
+            (vec!["-d", "host=dev0&role=web&surprise=1"], "/ansible/role/"),
+            (vec!["-d", "host=dev0&role=web&env=staging"], "/ansible/role/"),
+            (vec!["-d", "instance_id=i-1;id&role=web"], "/ansible/set_eip/"),
+            (vec!["-H", "Origin: http://evil.example", "-d", "host=dev0&role=web"], "/ansible/role/"),
+        ] {
+            let (status, text) = site.curl(&words, path);
+            assert!((400..500).contains(&status), "{words:?}: {status} {text}");
+        }
+    }
+
+    /// Shows the same by the command line and by the API: submit, follow, list, rerun on the hosts that failed.
+    #[test]
+    fn by_the_command_line_and_the_api() {
+        needs!(SSHD, "ansible-playbook", "curl", "python3");
+        let site = Site::start(47);
+        let out = site.cluster.ok(&["job", "run", "ansible-role", "host=dev3", "role=motd,web", "env=dev"]);
+        assert!(out.contains("the page") && out.contains("dev3"), "{out}");
+        let run = r#"{"job": "ansible-update-code", "parameters": {"tags": ["api"], "env": "dev"}, "key": "once"}"#;
+        let submit = || site.curl(&["-H", "content-type: application/json", "-d", run], "/api/runs");
+        let (status, accepted) = submit();
+        assert_eq!(status, 200, "{accepted}");
+        let accepted: Value = serde_json::from_str(&accepted).expect("JSON");
+        let id = accepted["id"].as_str().expect("an id").to_owned();
+        assert_eq!(serde_json::from_str::<Value>(&submit().1).expect("JSON")["id"], accepted["id"], "once is once");
+        let (_, events) = site.curl(&["-N"], &format!("/api/runs/{id}/events"));
+        assert!(
+            events.contains("event: line")
+                && events.contains("\"outcome\":\"changed\"")
+                && events.contains("event: end"),
+            "{events}"
+        );
+        let (_, run) = site.curl(&[], &format!("/api/runs/{id}"));
+        let run: Value = serde_json::from_str(&run).expect("JSON");
+        assert_eq!(
+            (&run["state"], &run["result"]["recap"]["dev0"]["failures"]),
+            (&"succeeded".into(), &0.into()),
+            "{run}"
+        );
+        site.cluster.write(
+            "roles/web/tasks/main.yml",
+            "- command: 'false'\n  when: inventory_hostname == 'dev1' and not ('/tmp/no' is exists)\n",
+        );
+        let script = "- hosts: all\n  gather_facts: false\n  tasks:\n    - shell: 'test $(cat {{ place }}/{{ inventory_hostname }}.state) = good'\n      tags: [state]\n";
+        site.cluster.write("update-code.yaml", script);
+        for host in 0..HOSTS_EACH {
+            site.cluster.write(&format!("place/dev{host}.state"), if host == 2 { "bad" } else { "good" });
+        }
+        let output = site.cluster.run(&["job", "run", "ansible-update-code", "tags=state", "env=dev"]);
+        assert_eq!(output.status.code(), Some(1), "{}", String::from_utf8_lossy(&output.stdout));
+        let runs: Value = serde_json::from_str(&site.cluster.ok(&[
+            "job",
+            "runs",
+            "ansible-update-code",
+            "--state",
+            "failed",
+            "--json",
+        ]))
+        .expect("JSON");
+        let failed = runs[0]["id"].as_str().expect("an id").to_owned();
+        site.cluster.write("place/dev2.state", "good");
+        let out = site.cluster.ok(&["job", "retry", &failed, "--failed-hosts"]);
+        assert!(out.contains("dev2") && !out.contains("dev1"), "{out}");
+        assert!(!site.hosts.log().is_empty(), "real sshds were spoken to");
+    }
 }

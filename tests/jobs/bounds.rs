@@ -28,34 +28,6 @@ fn bytes_of(folder: &Path) -> u64 {
     sizes.sum()
 }
 
-/// Shows that of 200 MB of output as much is kept as the job says, its end too, that the run goes on to its end, and that
-/// neither the agent's memory nor its disk takes the rest.
-#[test]
-fn output_is_bounded() {
-    let line = "x".repeat(999);
-    let spec = format!(
-        "cluster: test\njobs:\n  loud:\n    exec: {{command: [sh, -c, \"yes {line} | head -n {LINES}; echo the last line; echo the end >&2; touch ended\"]}}\n    output_mib: 1\n  quiet: {{exec: {{command: [\"true\"]}}}}\n"
-    );
-    let mut cluster = Cluster::with_spec(&spec);
-    cluster.start(&["up", "--http", "127.0.0.1:0"]);
-    let api = Api::of(&cluster);
-    let quiet = api.submit("quiet", json!({}));
-    api.becomes(&quiet, "succeeded");
-    let (memory, disk) = (peak_mib(cluster.agent_pid()), bytes_of(&cluster.path("data")));
-    let loud = api.submit("loud", json!({}));
-    api.becomes(&loud, "succeeded");
-    assert!(cluster.path("ended").exists());
-    let log = api.get(&format!("/api/runs/{loud}/log")).expect("an answer").body;
-    assert!(log.len() > 900 << 10 && log.len() <= (1 << 20) + (64 << 10), "{} bytes of log", log.len());
-    assert!(log.contains("the output has more than 1 MiB") && log.contains("are left out here"));
-    assert!(log.contains("the last line") && log.contains("the end"));
-    assert!(cluster.ok(&["logs", "loud", "--limit", "1"]).contains("the output exceeds output_mib"));
-    let grown = peak_mib(cluster.agent_pid()).saturating_sub(memory);
-    assert!(grown < 64, "the agent's memory grew by {grown} MiB");
-    let grown = bytes_of(&cluster.path("data")).saturating_sub(disk);
-    assert!(grown < 40 << 20, "the agent's folder grew by {grown} bytes");
-}
-
 fn hosts_told(log: &[Value]) -> Vec<String> {
     let told = log.iter().filter(|line| line["event"]["what"] == "host");
     told.filter_map(|line| line["host"].as_str().map(str::to_owned)).collect()
@@ -99,4 +71,36 @@ fn a_host_that_hangs_holds_up_no_other() {
     assert!(api.cancel(&id));
     let run = api.becomes(&id, "cancelled");
     assert_eq!(run["result"]["recap"]["127.0.48.1"]["ok"], 1, "{run:#}");
+}
+
+mod long {
+    use super::*;
+
+    /// Shows that of 200 MB of output as much is kept as the job says, its end too, that the run goes on to its end, and that
+    /// neither the agent's memory nor its disk takes the rest.
+    #[test]
+    fn output_is_bounded() {
+        let line = "x".repeat(999);
+        let spec = format!(
+            "cluster: test\njobs:\n  loud:\n    exec: {{command: [sh, -c, \"yes {line} | head -n {LINES}; echo the last line; echo the end >&2; touch ended\"]}}\n    output_mib: 1\n  quiet: {{exec: {{command: [\"true\"]}}}}\n"
+        );
+        let mut cluster = Cluster::with_spec(&spec);
+        cluster.start(&["up", "--http", "127.0.0.1:0"]);
+        let api = Api::of(&cluster);
+        let quiet = api.submit("quiet", json!({}));
+        api.becomes(&quiet, "succeeded");
+        let (memory, disk) = (peak_mib(cluster.agent_pid()), bytes_of(&cluster.path("data")));
+        let loud = api.submit("loud", json!({}));
+        api.becomes(&loud, "succeeded");
+        assert!(cluster.path("ended").exists());
+        let log = api.get(&format!("/api/runs/{loud}/log")).expect("an answer").body;
+        assert!(log.len() > 900 << 10 && log.len() <= (1 << 20) + (64 << 10), "{} bytes of log", log.len());
+        assert!(log.contains("the output has more than 1 MiB") && log.contains("are left out here"));
+        assert!(log.contains("the last line") && log.contains("the end"));
+        assert!(cluster.ok(&["logs", "loud", "--limit", "1"]).contains("the output exceeds output_mib"));
+        let grown = peak_mib(cluster.agent_pid()).saturating_sub(memory);
+        assert!(grown < 64, "the agent's memory grew by {grown} MiB");
+        let grown = bytes_of(&cluster.path("data")).saturating_sub(disk);
+        assert!(grown < 40 << 20, "the agent's folder grew by {grown} bytes");
+    }
 }

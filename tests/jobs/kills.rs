@@ -304,37 +304,41 @@ fn on_the_embedded_store() {
     written_once(&url, &runs);
 }
 
-#[test]
-fn on_etcd() {
-    needs!("etcd");
-    let mut etcd = Etcd::start(1);
-    let urls = etcd.urls();
-    let mut cluster = Cluster::with_spec(SPEC);
-    let restart = || {
-        etcd.members.kill(0);
-        etcd.members.restart(0);
-    };
-    let words = texts(&["--store", &urls]);
-    let backend = Backend { agent: words.clone(), worker: words, restart: Some(Box::new(restart)) };
-    let (runs, workers) = trial(&mut cluster, backend);
-    check(&cluster, &runs, &workers);
-    written_once(&urls, &runs);
-}
+mod long {
+    use super::*;
 
-#[test]
-fn on_redis() {
-    needs!("redis-cli", "redis-server");
-    let redis = Redis::start();
-    let url = redis.url();
-    let redis = std::cell::RefCell::new(redis);
-    let mut cluster = Cluster::with_spec(SPEC);
-    let words = texts(&["--queue", &url]);
-    let restart = || redis.borrow_mut().kill_and_restart();
-    let backend = Backend { agent: words.clone(), worker: words, restart: Some(Box::new(restart)) };
-    let (runs, workers) = trial(&mut cluster, backend);
-    check(&cluster, &runs, &workers);
-    let ends = redis.borrow().cli(&["XRANGE", "regrow:{jobs}:ended", "-", "+"]);
-    let ends: Vec<&str> = ends.lines().filter(|line| runs.iter().any(|run| run["id"] == *line)).collect();
-    let ended: BTreeSet<&str> = ends.iter().copied().collect();
-    assert_eq!((ends.len(), ended.len()), (runs.len(), runs.len()), "each run ends once");
+    #[test]
+    fn on_etcd() {
+        needs!("etcd");
+        let mut etcd = Etcd::start(1);
+        let urls = etcd.urls();
+        let mut cluster = Cluster::with_spec(SPEC);
+        let restart = || {
+            etcd.members.kill(0);
+            etcd.members.restart(0);
+        };
+        let words = texts(&["--store", &urls]);
+        let backend = Backend { agent: words.clone(), worker: words, restart: Some(Box::new(restart)) };
+        let (runs, workers) = trial(&mut cluster, backend);
+        check(&cluster, &runs, &workers);
+        written_once(&urls, &runs);
+    }
+
+    #[test]
+    fn on_redis() {
+        needs!("redis-cli", "redis-server");
+        let redis = Redis::start();
+        let url = redis.url();
+        let redis = std::cell::RefCell::new(redis);
+        let mut cluster = Cluster::with_spec(SPEC);
+        let words = texts(&["--queue", &url]);
+        let restart = || redis.borrow_mut().kill_and_restart();
+        let backend = Backend { agent: words.clone(), worker: words, restart: Some(Box::new(restart)) };
+        let (runs, workers) = trial(&mut cluster, backend);
+        check(&cluster, &runs, &workers);
+        let ends = redis.borrow().cli(&["XRANGE", "regrow:{jobs}:ended", "-", "+"]);
+        let ends: Vec<&str> = ends.lines().filter(|line| runs.iter().any(|run| run["id"] == *line)).collect();
+        let ended: BTreeSet<&str> = ends.iter().copied().collect();
+        assert_eq!((ends.len(), ended.len()), (runs.len(), runs.len()), "each run ends once");
+    }
 }

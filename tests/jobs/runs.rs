@@ -351,15 +351,6 @@ fn workers_on_a_hosted_store() {
     works_elsewhere(&cluster, &api, &["--store", &format!("http://{etcd}")]);
 }
 
-/// Shows the same with a queue on Redis.
-#[test]
-fn workers_on_redis() {
-    needs!("redis-server");
-    let redis = Redis::start();
-    let (cluster, api) = up(&["--jobs", "0", "--queue", &redis.url()]);
-    works_elsewhere(&cluster, &api, &["--queue", &redis.url()]);
-}
-
 /// Shows that a password on the command line is refused, and that neither it nor that of a file is in any message.
 #[test]
 fn a_password_is_not_shown() {
@@ -460,4 +451,17 @@ fn a_request_only_narrows_the_hosts_of_a_playbook() {
     assert!(!cluster.run(&["job", "run", "reset", "--limit", "prod"]).status.success());
     cluster.ok(&["job", "run", "reset", "--limit", "prod", "--limit", "a", "--limit", "test.1"]);
     assert_eq!(cluster.read("ran"), "a\ntest.1\n");
+}
+
+mod long {
+    use super::*;
+
+    /// Shows the same with a queue on Redis.
+    #[test]
+    fn workers_on_redis() {
+        needs!("redis-server");
+        let redis = Redis::start();
+        let (cluster, api) = up(&["--jobs", "0", "--queue", &redis.url()]);
+        works_elsewhere(&cluster, &api, &["--queue", &redis.url()]);
+    }
 }

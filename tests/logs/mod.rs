@@ -26,18 +26,6 @@ fn permissions() {
 }
 
 #[test]
-fn kills_full_disks_and_limits() {
-    needs!(SCRIPT);
-    run("logs/disk.sh", 1, &[], &[]);
-}
-
-#[test]
-fn shipping() {
-    needs!(SCRIPT, Package("rsyslog-openssl"), opensearch(), "faketime", "openssl", "prometheus", "rsyslogd");
-    run("logs/ship.sh", 1, &["opensearch"], &[]);
-}
-
-#[test]
 fn mixed_lines() {
     needs!(SCRIPT, opensearch(), "openssl");
     run("logs/mixed.sh", 1, &["opensearch"], &[]);
@@ -62,4 +50,20 @@ fn the_page_is_true() {
 fn fields_are_grouped_and_drawn() {
     needs!(SCRIPT);
     run("logs/groups.sh", 2, &[], &[]);
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn kills_full_disks_and_limits() {
+        needs!(SCRIPT);
+        run("logs/disk.sh", 1, &[], &[]);
+    }
+
+    #[test]
+    fn shipping() {
+        needs!(SCRIPT, Package("rsyslog-openssl"), opensearch(), "faketime", "openssl", "prometheus", "rsyslogd");
+        run("logs/ship.sh", 1, &["opensearch"], &[]);
+    }
 }

@@ -15,25 +15,29 @@ fn processes_call_services() {
 }
 
 #[test]
-fn containers_call_their_neighbours() {
-    needs!(NAMES, DOCKER, "conntrack");
-    run("network/containers.sh", 2, &[], &[]);
-}
-
-#[test]
 fn a_cluster_changes_over_and_heals() {
     needs!(PRIVATE, "nft", "tcpdump", "wrk");
     run("network/private.sh", 4, &[], &[]);
 }
 
-#[test]
-fn a_compose_file_runs_on_three_nodes() {
-    needs!(PRIVATE, DOCKER, "pg_lsclusters", "wrk");
-    run("network/compose.sh", 3, &[], &[]);
-}
+mod long {
+    use super::*;
 
-#[test]
-fn zookeeper_elects_a_leader() {
-    needs!(NAMES, Need::Package("zookeeper"));
-    run("network/zookeeper.sh", 3, &[], &[]);
+    #[test]
+    fn containers_call_their_neighbours() {
+        needs!(NAMES, DOCKER, "conntrack");
+        run("network/containers.sh", 2, &[], &[]);
+    }
+
+    #[test]
+    fn a_compose_file_runs_on_three_nodes() {
+        needs!(PRIVATE, DOCKER, "pg_lsclusters", "wrk");
+        run("network/compose.sh", 3, &[], &[]);
+    }
+
+    #[test]
+    fn zookeeper_elects_a_leader() {
+        needs!(NAMES, Need::Package("zookeeper"));
+        run("network/zookeeper.sh", 3, &[], &[]);
+    }
 }

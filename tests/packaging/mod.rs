@@ -41,52 +41,6 @@ const FILES: [(&str, &str); 9] = [
     ("-rw-r--r--", "usr/share/doc/regrow/examples/web/regrow.yaml"),
 ];
 
-#[test]
-fn packages_have_everything_in_its_place() {
-    needs!("dpkg-deb", "git", "readelf", "rpm", "systemd-analyze");
-    let folder = tempfile::tempdir().expect("a folder");
-    let out = folder.path().to_str().expect("UTF-8");
-    let mut build = Command::new(root().join("packaging/build.sh"));
-    build.arg(crate::support::program()).arg(out).env("VERSION", "9.8.7").env("COMPRESSION", "fast");
-    let output = build.output().expect("packaging/build.sh");
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    let made = |ending: &str| {
-        let names = std::fs::read_dir(out).expect("a folder").map(|entry| entry.expect("an entry").path());
-        let found = names.filter_map(|path| path.to_str().map(str::to_owned)).find(|path| path.ends_with(ending));
-        found.unwrap_or_else(|| panic!("no {ending} was made"))
-    };
-
-    let deb = made(".deb");
-    let list = run("dpkg-deb", &["--contents", &deb]);
-    FILES.iter().for_each(|(mode, path)| has(&list, mode, path));
-    has(&list, "-rw-r--r--", "usr/share/zsh/vendor-completions/_regrow");
-    assert_eq!(run("dpkg-deb", &["--field", &deb, "Version"]).trim(), "9.8.7");
-    assert!(run("dpkg-deb", &["--field", &deb, "Depends"]).contains("libc6 (>= "), "it names its libraries");
-    run("dpkg-deb", &["--raw-extract", &deb, &format!("{out}/deb")]);
-    assert_eq!(std::fs::read_to_string(format!("{out}/deb/DEBIAN/conffiles")).expect("it"), "/etc/regrow/agent.yaml\n");
-    for script in ["preinst", "postinst", "prerm", "postrm"] {
-        run("sh", &["-n", &format!("{out}/deb/DEBIAN/{script}")]);
-    }
-    let before_removal = std::fs::read_to_string(format!("{out}/deb/DEBIAN/prerm")).expect("it");
-    assert!(before_removal.contains("regrow down"), "{before_removal}");
-    assert_eq!(
-        run(&format!("{out}/deb/usr/bin/regrow"), &["--version"]),
-        run(crate::support::program(), &["--version"])
-    );
-    accepted_by_systemd(&Path::new(out).join("deb/usr/lib/systemd/system/regrow.service"));
-
-    let rpm = made(".rpm");
-    let list = run("rpm", &["-qplv", &rpm]);
-    FILES.iter().for_each(|(mode, path)| has(&list, mode, path));
-    has(&list, "-rw-r--r--", "usr/share/zsh/site-functions/_regrow");
-    assert_eq!(run("rpm", &["-qpc", &rpm]).trim(), "/etc/regrow/agent.yaml");
-    assert!(run("rpm", &["-qp", "--scripts", &rpm]).contains("regrow down"));
-
-    let list = run("tar", &["-tvzf", &made(".tar.gz")]);
-    has(&list, "-rwxr-xr-x", "bin/regrow");
-    has(&list, "-rw-r--r--", "lib/systemd/system/regrow.service");
-}
-
 /// `systemd-analyze verify` wants the unit's program to be there, so this one has today's.
 fn accepted_by_systemd(unit: &Path) {
     let text = std::fs::read_to_string(unit).expect("the unit");
@@ -167,4 +121,57 @@ fn the_example_is_written_once() {
     let refused = cluster.fails(3, &["example", "shop"]);
     assert!(refused.contains("exists; nothing was written"), "{refused}");
     assert!(cluster.read("shop/server.py") == "mine" && !cluster.path("shop/regrow.yaml").exists());
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn packages_have_everything_in_its_place() {
+        needs!("dpkg-deb", "git", "readelf", "rpm", "systemd-analyze");
+        let folder = tempfile::tempdir().expect("a folder");
+        let out = folder.path().to_str().expect("UTF-8");
+        let mut build = Command::new(root().join("packaging/build.sh"));
+        build.arg(crate::support::program()).arg(out).env("VERSION", "9.8.7").env("COMPRESSION", "fast");
+        let output = build.output().expect("packaging/build.sh");
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        let made = |ending: &str| {
+            let names = std::fs::read_dir(out).expect("a folder").map(|entry| entry.expect("an entry").path());
+            let found = names.filter_map(|path| path.to_str().map(str::to_owned)).find(|path| path.ends_with(ending));
+            found.unwrap_or_else(|| panic!("no {ending} was made"))
+        };
+
+        let deb = made(".deb");
+        let list = run("dpkg-deb", &["--contents", &deb]);
+        FILES.iter().for_each(|(mode, path)| has(&list, mode, path));
+        has(&list, "-rw-r--r--", "usr/share/zsh/vendor-completions/_regrow");
+        assert_eq!(run("dpkg-deb", &["--field", &deb, "Version"]).trim(), "9.8.7");
+        assert!(run("dpkg-deb", &["--field", &deb, "Depends"]).contains("libc6 (>= "), "it names its libraries");
+        run("dpkg-deb", &["--raw-extract", &deb, &format!("{out}/deb")]);
+        assert_eq!(
+            std::fs::read_to_string(format!("{out}/deb/DEBIAN/conffiles")).expect("it"),
+            "/etc/regrow/agent.yaml\n"
+        );
+        for script in ["preinst", "postinst", "prerm", "postrm"] {
+            run("sh", &["-n", &format!("{out}/deb/DEBIAN/{script}")]);
+        }
+        let before_removal = std::fs::read_to_string(format!("{out}/deb/DEBIAN/prerm")).expect("it");
+        assert!(before_removal.contains("regrow down"), "{before_removal}");
+        assert_eq!(
+            run(&format!("{out}/deb/usr/bin/regrow"), &["--version"]),
+            run(crate::support::program(), &["--version"])
+        );
+        accepted_by_systemd(&Path::new(out).join("deb/usr/lib/systemd/system/regrow.service"));
+
+        let rpm = made(".rpm");
+        let list = run("rpm", &["-qplv", &rpm]);
+        FILES.iter().for_each(|(mode, path)| has(&list, mode, path));
+        has(&list, "-rw-r--r--", "usr/share/zsh/site-functions/_regrow");
+        assert_eq!(run("rpm", &["-qpc", &rpm]).trim(), "/etc/regrow/agent.yaml");
+        assert!(run("rpm", &["-qp", "--scripts", &rpm]).contains("regrow down"));
+
+        let list = run("tar", &["-tvzf", &made(".tar.gz")]);
+        has(&list, "-rwxr-xr-x", "bin/regrow");
+        has(&list, "-rw-r--r--", "lib/systemd/system/regrow.service");
+    }
 }

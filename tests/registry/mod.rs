@@ -9,15 +9,6 @@ use crate::support::{Cluster, guide, python};
 use regrow_testing::needs;
 
 #[test]
-fn galera() {
-    needs!(SCRIPT, Package("galera-4"), "dig", "mariadbd", "named", "rsync");
-    if regrow_testing::full() {
-        needs!(Package("icinga2-ido-mysql"));
-    }
-    run("registry/galera.sh", 4, &[], &[]);
-}
-
-#[test]
 fn resolvers_and_proxies() {
     needs!(SCRIPT, Installed("prometheus"), "dig", "dnsmasq", "haproxy", "named", "unbound");
     run("registry/resolvers.sh", 2, &["prometheus"], &[]);
@@ -39,12 +30,6 @@ fn failures() {
 fn access() {
     needs!(SCRIPT);
     run("registry/access.sh", 1, &[], &[]);
-}
-
-#[test]
-fn watchers() {
-    needs!(SCRIPT);
-    run("registry/watchers.sh", 1, &[], &[]);
 }
 
 #[test]
@@ -80,12 +65,6 @@ fn traefik_follows_catalog_and_keys() {
     run("registry/traefik.sh", 1, &["traefik"], &[]);
 }
 
-#[test]
-fn py_consuls_own_tests() {
-    needs!(SCRIPT, PYTHON);
-    run("registry/py-consul.sh", 1, &[python::CURRENT], &[]);
-}
-
 /// Shows that the example of the guide is true.
 #[test]
 fn the_page_is_true() {
@@ -117,4 +96,29 @@ fn folders_outputs_and_typed_filters() {
 fn a_database_on_another_machine_is_verified() {
     needs!(SCRIPT, Package("postgresql"), "openssl");
     run("registry/database_tls.sh", 2, &[], &[]);
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn galera() {
+        needs!(SCRIPT, Package("galera-4"), "dig", "mariadbd", "named", "rsync");
+        if regrow_testing::full() {
+            needs!(Package("icinga2-ido-mysql"));
+        }
+        run("registry/galera.sh", 4, &[], &[]);
+    }
+
+    #[test]
+    fn watchers() {
+        needs!(SCRIPT);
+        run("registry/watchers.sh", 1, &[], &[]);
+    }
+
+    #[test]
+    fn py_consuls_own_tests() {
+        needs!(SCRIPT, PYTHON);
+        run("registry/py-consul.sh", 1, &[python::CURRENT], &[]);
+    }
 }

@@ -107,97 +107,102 @@ fn fleet(program: &Path, site: PathBuf) -> Fleet {
     fleet
 }
 
-#[test]
-fn with_apps_from_the_last_release() {
-    needs!(SCRIPT, DOCKER, "git", "haproxy", "wrk");
-    script::run("released/apps_upgrade.sh", 5, &[], &[("OLD", build(FOURTH).as_ref())]);
-}
+mod long {
+    use super::*;
 
-#[test]
-fn over_ssh_from_the_last_release() {
-    needs!(SCRIPT, SSHD, "busybox", "etcd", "haproxy", "strip", "sudo");
-    script::run("released/ssh_upgrade.sh", 3, &[], &[("OLD", build(FOURTH).as_ref())]);
-}
+    #[test]
+    fn with_apps_from_the_last_release() {
+        needs!(SCRIPT, DOCKER, "git", "haproxy", "wrk");
+        script::run("released/apps_upgrade.sh", 5, &[], &[("OLD", build(FOURTH).as_ref())]);
+    }
 
-#[test]
-fn from_the_last_release() {
-    needs!(NAMESPACES, WEB, "curl", "git");
-    let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    let old = build(FOURTH);
-    let folder = tempfile::tempdir().expect("a folder");
-    let mut fleet = fleet(Path::new(&old), folder.path().join("site"));
-    set_secret(fleet.command(1, &["secret", "set", "db"]), "swordfish");
-    fleet.apply(1, "v0", PORT);
-    fleet.ok(2, &["job", "run", "hello"]);
-    fleet.ok(3, &["token", "create", "ci", "--role", "reader"]);
-    let (pids, tokens) = (fleet.pids(1), fleet.ok(1, &["token", "ls", "--json"]));
-    assert_eq!(pids.len(), 7);
+    #[test]
+    fn over_ssh_from_the_last_release() {
+        needs!(SCRIPT, SSHD, "busybox", "etcd", "haproxy", "strip", "sudo");
+        script::run("released/ssh_upgrade.sh", 3, &[], &[("OLD", build(FOURTH).as_ref())]);
+    }
 
-    let stop = folder.path().join("stop").display().to_string();
-    let client = |host, script: &str, words: &[&str]| {
-        let mut python = fleet.hosts.command(host, "python3");
-        python.arg(repository.join("tests/python").join(script)).args(words).arg(&stop);
-        python.stdout(Stdio::piped()).spawn().expect("python runs")
-    };
-    let requests = HOSTS.map(|host| client(host, "steady.py", &["http://127.0.0.1:8080/"]));
-    let mut writer = fleet.hosts.command(3, "sh");
-    writer.args(["-c", WRITER, &old, &stop]).env("REGROW_DATA", fleet.agent(3).path("data"));
-    let writer = writer.stdout(Stdio::piped()).spawn().expect("sh runs");
+    #[test]
+    fn from_the_last_release() {
+        needs!(NAMESPACES, WEB, "curl", "git");
+        let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+        let old = build(FOURTH);
+        let folder = tempfile::tempdir().expect("a folder");
+        let mut fleet = fleet(Path::new(&old), folder.path().join("site"));
+        set_secret(fleet.command(1, &["secret", "set", "db"]), "swordfish");
+        fleet.apply(1, "v0", PORT);
+        fleet.ok(2, &["job", "run", "hello"]);
+        fleet.ok(3, &["token", "create", "ci", "--role", "reader"]);
+        let (pids, tokens) = (fleet.pids(1), fleet.ok(1, &["token", "ls", "--json"]));
+        assert_eq!(pids.len(), 7);
 
-    // The node with the store is neither the first nor the last, so that each release is a client of the other.
-    for (host, next, proxy_port) in [(2, 3, PORT), (1, 2, PORT), (3, 1, PUBLIC_PORT)] {
-        fleet.agent(host).signal_agent("TERM");
-        assert_eq!(fleet.agent(host).agent_ends(), 0);
-        fleet.agent(host).program = crate::support::program().into();
-        fleet.start(host);
-        until("all have the store", || {
-            HOSTS.iter().all(|it| fleet.agent(*it).status()["store_outage"].is_null()).then_some(())
-        });
-        fleet.apply(next, &format!("v{host}"), proxy_port);
-        for asked in HOSTS {
-            assert_eq!(fleet.pids(asked), pids, "after the upgrade of n{host}, on n{asked}");
+        let stop = folder.path().join("stop").display().to_string();
+        let client = |host, script: &str, words: &[&str]| {
+            let mut python = fleet.hosts.command(host, "python3");
+            python.arg(repository.join("tests/python").join(script)).args(words).arg(&stop);
+            python.stdout(Stdio::piped()).spawn().expect("python runs")
+        };
+        let requests = HOSTS.map(|host| client(host, "steady.py", &["http://127.0.0.1:8080/"]));
+        let mut writer = fleet.hosts.command(3, "sh");
+        writer.args(["-c", WRITER, &old, &stop]).env("REGROW_DATA", fleet.agent(3).path("data"));
+        let writer = writer.stdout(Stdio::piped()).spawn().expect("sh runs");
+
+        // The node with the store is neither the first nor the last, so that each release is a client of the other.
+        for (host, next, proxy_port) in [(2, 3, PORT), (1, 2, PORT), (3, 1, PUBLIC_PORT)] {
+            fleet.agent(host).signal_agent("TERM");
+            assert_eq!(fleet.agent(host).agent_ends(), 0);
+            fleet.agent(host).program = crate::support::program().into();
+            fleet.start(host);
+            until("all have the store", || {
+                HOSTS.iter().all(|it| fleet.agent(*it).status()["store_outage"].is_null()).then_some(())
+            });
+            fleet.apply(next, &format!("v{host}"), proxy_port);
+            for asked in HOSTS {
+                assert_eq!(fleet.pids(asked), pids, "after the upgrade of n{host}, on n{asked}");
+            }
+            fleet.ok(host, &["token", "create", &format!("of-n{host}"), "--role", "reader", "--job", "hello"]);
         }
-        fleet.ok(host, &["token", "create", &format!("of-n{host}"), "--role", "reader", "--job", "hello"]);
-    }
 
-    let keys = fleet.agent(WORKER).path("data/keys").display().to_string();
-    std::fs::create_dir(fleet.agent(WORKER).path("data")).expect("a folder");
-    fleet.ok(1, &["key", "node", "n4", "--worker", "--address", &Hosts::address(WORKER), "--out", &keys]);
-    fleet.start(WORKER);
-    fleet.ok(2, &["group", "scale", "web", "4"]);
-    fleet.agent(3).until_status("the worker serves", |status| {
-        let is_there = |group| instances(status, group).iter().any(|it| it["node"] == "n4" && it["healthy"] == true);
-        status["health"] == "healthy" && is_there("web") && is_there("proxy")
-    });
-    let through_worker =
-        fleet.hosts.command(WORKER, "curl").args(["-fsS", "--noproxy", "*", "http://127.0.0.1:8080/"]).output();
-    assert!(through_worker.as_ref().is_ok_and(|it| it.status.success()), "{through_worker:?}");
+        let keys = fleet.agent(WORKER).path("data/keys").display().to_string();
+        std::fs::create_dir(fleet.agent(WORKER).path("data")).expect("a folder");
+        fleet.ok(1, &["key", "node", "n4", "--worker", "--address", &Hosts::address(WORKER), "--out", &keys]);
+        fleet.start(WORKER);
+        fleet.ok(2, &["group", "scale", "web", "4"]);
+        fleet.agent(3).until_status("the worker serves", |status| {
+            let is_there =
+                |group| instances(status, group).iter().any(|it| it["node"] == "n4" && it["healthy"] == true);
+            status["health"] == "healthy" && is_there("web") && is_there("proxy")
+        });
+        let through_worker =
+            fleet.hosts.command(WORKER, "curl").args(["-fsS", "--noproxy", "*", "http://127.0.0.1:8080/"]).output();
+        assert!(through_worker.as_ref().is_ok_and(|it| it.status.success()), "{through_worker:?}");
 
-    std::fs::write(&stop, "").expect("written");
-    for client in requests {
-        let report = String::from_utf8(client.wait_with_output().expect("it ends").stdout).expect("UTF-8");
-        eprintln!("requests: {report}");
-        assert!(report.trim().parse().is_ok_and(|good: u32| good > 100), "requests have failed: {report}");
+        std::fs::write(&stop, "").expect("written");
+        for client in requests {
+            let report = String::from_utf8(client.wait_with_output().expect("it ends").stdout).expect("UTF-8");
+            eprintln!("requests: {report}");
+            assert!(report.trim().parse().is_ok_and(|good: u32| good > 100), "requests have failed: {report}");
+        }
+        let written = String::from_utf8(writer.wait_with_output().expect("it ends").stdout).expect("UTF-8");
+        let stored = fleet.ok(2, &["kv", "ls", "load/", "--json"]);
+        eprintln!("keys: {}", written.lines().count());
+        assert!(
+            written.lines().count() > 20 && written.lines().all(|key| stored.contains(&format!("\"{key}\""))),
+            "{stored}"
+        );
+        let rows = fleet.agents.iter().filter_map(|agent| std::fs::read_to_string(agent.path("site/db/rows")).ok());
+        assert_eq!(Vec::from_iter(rows), ["swordfish\n"]);
+        until("the data is adopted", || {
+            let data: Value = serde_json::from_str(&fleet.ok(1, &["data", "ls", "--json"])).expect("JSON");
+            (data[0]["id"].is_string() && data[0]["owners"][0] == "db-0").then_some(())
+        });
+        let runs: Value = serde_json::from_str(&fleet.ok(3, &["job", "runs", "hello", "--json"])).expect("JSON");
+        assert!(fleet.ok(1, &["job", "logs", runs[0]["id"].as_str().expect("a run")]).contains("hello"));
+        assert!(fleet.ok(2, &["logs", "db"]).contains("begun"));
+        let (then, now): (Value, Value) = (
+            serde_json::from_str(&tokens).expect("JSON"),
+            serde_json::from_str(&fleet.ok(1, &["token", "ls", "--json"])).expect("JSON"),
+        );
+        assert!(then.as_array().expect("a list").iter().all(|token| now.as_array().expect("a list").contains(token)));
     }
-    let written = String::from_utf8(writer.wait_with_output().expect("it ends").stdout).expect("UTF-8");
-    let stored = fleet.ok(2, &["kv", "ls", "load/", "--json"]);
-    eprintln!("keys: {}", written.lines().count());
-    assert!(
-        written.lines().count() > 20 && written.lines().all(|key| stored.contains(&format!("\"{key}\""))),
-        "{stored}"
-    );
-    let rows = fleet.agents.iter().filter_map(|agent| std::fs::read_to_string(agent.path("site/db/rows")).ok());
-    assert_eq!(Vec::from_iter(rows), ["swordfish\n"]);
-    until("the data is adopted", || {
-        let data: Value = serde_json::from_str(&fleet.ok(1, &["data", "ls", "--json"])).expect("JSON");
-        (data[0]["id"].is_string() && data[0]["owners"][0] == "db-0").then_some(())
-    });
-    let runs: Value = serde_json::from_str(&fleet.ok(3, &["job", "runs", "hello", "--json"])).expect("JSON");
-    assert!(fleet.ok(1, &["job", "logs", runs[0]["id"].as_str().expect("a run")]).contains("hello"));
-    assert!(fleet.ok(2, &["logs", "db"]).contains("begun"));
-    let (then, now): (Value, Value) = (
-        serde_json::from_str(&tokens).expect("JSON"),
-        serde_json::from_str(&fleet.ok(1, &["token", "ls", "--json"])).expect("JSON"),
-    );
-    assert!(then.as_array().expect("a list").iter().all(|token| now.as_array().expect("a list").contains(token)));
 }

@@ -12,62 +12,72 @@ const PROXY: Need = All(&[SCRIPT, Program("haproxy"), Program("openssl")]);
 const ACME: Need = All(&[PROXY, Program("pebble"), Program("pebble-challtestsrv")]);
 pub(crate) const BIND: Need = All(&[Program("named"), Program("tsig-keygen"), Program("dig")]);
 
-/// Each script is a test with the system's HAProxy, and one with each later version.
+/// Each scenario runs on the system's HAProxy, and as a long one on each newer version.
 macro_rules! scenarios {
-    ($($test:ident: $script:literal on $hosts:literal needs $($need:expr),+;)*) => {
+    (short { $($short:tt)* } long { $($long:tt)* } $($other:item)*) => {
+        scenarios!(on None, All(&[]); $($short)*);
+
+        mod long {
+            use super::*;
+
+            scenarios!(on None, All(&[]); $($long)*);
+            $($other)*
+
+            mod on_3_0 {
+                use super::*;
+                scenarios!(on Some("haproxy-3.0"), Installed("haproxy-3.0"); $($short)* $($long)*);
+            }
+
+            mod on_3_2 {
+                use super::*;
+                scenarios!(on Some("haproxy-3.2"), Installed("haproxy-3.2"); $($short)* $($long)*);
+            }
+        }
+    };
+    (on $haproxy:expr, $installed:expr; $($test:ident: $script:literal on $hosts:literal needs $($need:expr),+;)*) => {
         $(
             #[test]
             fn $test() {
-                needs!($($need),+);
-                run($script, $hosts, None);
+                needs!($installed, $($need),+);
+                run($script, $hosts, $haproxy);
             }
         )*
-        scenarios!(on_3_0, "haproxy-3.0", $($test: $script on $hosts needs $($need),+;)*);
-        scenarios!(on_3_2, "haproxy-3.2", $($test: $script on $hosts needs $($need),+;)*);
-    };
-    ($module:ident, $haproxy:literal, $($test:ident: $script:literal on $hosts:literal needs $($need:expr),+;)*) => {
-        mod $module {
-            use super::*;
-            $(
-                #[test]
-                fn $test() {
-                    needs!(Installed($haproxy), $($need),+);
-                    run($script, $hosts, Some($haproxy));
-                }
-            )*
-        }
     };
 }
 
 scenarios! {
-    requests_find_their_route: "routing.sh" on 2 needs PROXY, PYTHON, "promtool";
-    a_fault_is_named_and_the_rest_serves: "faults.sh" on 1 needs PROXY, "busybox";
-    the_example_and_https_need_no_root: "example.sh" on 1 needs PROXY, "setpriv";
-    a_cluster_orders_each_certificate_once: "cluster.sh" on 5 needs ACME, "etcd", "wrk";
-    troubles_with_the_authority: "authority.sh" on 3 needs ACME, "busybox", "iptables";
-    changes_lose_no_request: "changes.sh" on 3 needs ACME, "wrk";
-    a_failure_closes_open_connections: "failover.sh" on 3 needs PROXY, "iptables";
-    unusual_requests_have_the_same_result: "compare.sh" on 1 needs PROXY, PYTHON, "caddy";
-    a_post_is_sent_once: "once.sh" on 1 needs PROXY;
-    a_slow_client_holds_no_worker: "buffer.sh" on 1 needs PROXY;
-    the_options_of_a_route_work: "options.sh" on 2 needs PROXY;
-    a_server_outside_is_verified: "outside.sh" on 2 needs PROXY;
-    visitors_are_steered_without_dns: "steering.sh" on 3 needs PROXY;
-    a_change_disturbs_no_other_route: "reloads.sh" on 1 needs PROXY;
-    an_update_of_haproxy_is_loaded: "update.sh" on 1 needs PROXY, "busybox";
-    an_unreachable_instance_is_reported: "unreachable.sh" on 2 needs PROXY, "busybox", "iptables";
+    short {
+        requests_find_their_route: "routing.sh" on 2 needs PROXY, PYTHON, "promtool";
+        the_example_and_https_need_no_root: "example.sh" on 1 needs PROXY, "setpriv";
+        troubles_with_the_authority: "authority.sh" on 3 needs ACME, "busybox", "iptables";
+        a_failure_closes_open_connections: "failover.sh" on 3 needs PROXY, "iptables";
+        a_post_is_sent_once: "once.sh" on 1 needs PROXY;
+        a_slow_client_holds_no_worker: "buffer.sh" on 1 needs PROXY;
+        the_options_of_a_route_work: "options.sh" on 2 needs PROXY;
+        a_server_outside_is_verified: "outside.sh" on 2 needs PROXY;
+        visitors_are_steered_without_dns: "steering.sh" on 3 needs PROXY;
+        a_change_disturbs_no_other_route: "reloads.sh" on 1 needs PROXY;
+        an_update_of_haproxy_is_loaded: "update.sh" on 1 needs PROXY, "busybox";
+    }
+    long {
+        a_fault_is_named_and_the_rest_serves: "faults.sh" on 1 needs PROXY, "busybox";
+        a_cluster_orders_each_certificate_once: "cluster.sh" on 5 needs ACME, "etcd", "wrk";
+        changes_lose_no_request: "changes.sh" on 3 needs ACME, "wrk";
+        unusual_requests_have_the_same_result: "compare.sh" on 1 needs PROXY, PYTHON, "caddy";
+        an_unreachable_instance_is_reported: "unreachable.sh" on 2 needs PROXY, "busybox", "iptables";
+    }
+
+    #[test]
+    fn dns_follows_the_nodes() {
+        needs!(PROXY, BIND, "etcd", "wrk");
+        run("dns_failover.sh", 4, None);
+    }
 }
 
 #[test]
 fn an_external_account_is_bound() {
     needs!(ACME);
     run("external_account.sh", 2, None);
-}
-
-#[test]
-fn dns_follows_the_nodes() {
-    needs!(PROXY, BIND, "etcd", "wrk");
-    run("dns_failover.sh", 4, None);
 }
 
 #[test]

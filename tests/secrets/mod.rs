@@ -11,12 +11,6 @@ fn no_value_appears_anywhere() {
 }
 
 #[test]
-fn many_master_keys_with_kills() {
-    needs!(SCRIPT, "etcdctl", "openssl");
-    run("secrets/rotation.sh", 1, &[], &[]);
-}
-
-#[test]
 fn imports_and_rights() {
     needs!(SCRIPT, "ansible-playbook");
     run("secrets/import.sh", 1, &[], &[]);
@@ -26,4 +20,14 @@ fn imports_and_rights() {
 fn a_restore_checks_the_master_key() {
     needs!(SCRIPT);
     run("secrets/restore.sh", 1, &[], &[]);
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn many_master_keys_with_kills() {
+        needs!(SCRIPT, "etcdctl", "openssl");
+        run("secrets/rotation.sh", 1, &[], &[]);
+    }
 }

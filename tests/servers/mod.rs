@@ -17,56 +17,65 @@ const SERVERS: Need = All(&[
     Installed("debian-13"),
 ]);
 
-#[test]
-fn the_commands_of_the_readme_work_on_mixed_servers() {
-    needs!(SERVERS, "pebble", Installed("database-channel"), Installed("build-wheels"));
-    run("readme.sh", 5);
-}
-
-#[test]
-fn failures_are_named_and_the_same_command_finishes() {
-    needs!(SERVERS);
-    run("failures.sh", 5);
-}
-
-#[test]
-fn firewalls_follow_the_nodes() {
-    needs!(SERVERS, "script");
-    run("firewalls.sh", 5);
-}
-
-#[test]
-fn nodes_move_to_new_addresses() {
-    needs!(SERVERS, "conntrack", Installed("database-channel"));
-    run("moves.sh", 5);
-}
-
-#[test]
-fn the_install_script_and_the_package_run_the_example() {
-    needs!(SERVERS);
-    run("install.sh", 3);
-}
-
-#[test]
-#[ignore = "make soak: it compiles Regrow"]
-fn cargo_installs_from_git() {
-    needs!(SCRIPT, "git", "haproxy");
-    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/servers/cargo_install.sh");
-    let status = std::process::Command::new("bash").arg(script).status().expect("bash runs");
-    assert!(status.success(), "{status}");
-}
-
-/// nextest runs `packaging/dist.sh` first.
-#[test]
-#[ignore = "make soak: it compiles Regrow three times"]
-fn an_arm64_server_joins_an_x86_cluster() {
-    needs!(SERVERS, Installed("qemu-user"));
-    let release = concat!(env!("CARGO_MANIFEST_DIR"), "/../target/dist");
-    script::run("servers/arm64.sh", 4, &[], &[("INSTALLED", installed("").as_os_str()), ("DIST", release.as_ref())]);
-}
-
 fn run(name: &str, host_count: u8) {
     let [all, channel, wheels] = ["", "database-channel", "build-wheels"].map(installed);
     let variables = [("INSTALLED", all.as_os_str()), ("CHANNEL", channel.as_os_str()), ("WHEELS", wheels.as_os_str())];
     script::run(&format!("servers/{name}"), host_count, &[], &variables);
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn the_commands_of_the_readme_work_on_mixed_servers() {
+        needs!(SERVERS, "pebble", Installed("database-channel"), Installed("build-wheels"));
+        run("readme.sh", 5);
+    }
+
+    #[test]
+    fn failures_are_named_and_the_same_command_finishes() {
+        needs!(SERVERS);
+        run("failures.sh", 5);
+    }
+
+    #[test]
+    fn firewalls_follow_the_nodes() {
+        needs!(SERVERS, "script");
+        run("firewalls.sh", 5);
+    }
+
+    #[test]
+    fn nodes_move_to_new_addresses() {
+        needs!(SERVERS, "conntrack", Installed("database-channel"));
+        run("moves.sh", 5);
+    }
+
+    #[test]
+    fn the_install_script_and_the_package_run_the_example() {
+        needs!(SERVERS);
+        run("install.sh", 3);
+    }
+
+    #[test]
+    #[ignore = "make soak: it compiles Regrow"]
+    fn cargo_installs_from_git() {
+        needs!(SCRIPT, "git", "haproxy");
+        let script = concat!(env!("CARGO_MANIFEST_DIR"), "/servers/cargo_install.sh");
+        let status = std::process::Command::new("bash").arg(script).status().expect("bash runs");
+        assert!(status.success(), "{status}");
+    }
+
+    /// nextest runs `packaging/dist.sh` first.
+    #[test]
+    #[ignore = "make soak: it compiles Regrow three times"]
+    fn an_arm64_server_joins_an_x86_cluster() {
+        needs!(SERVERS, Installed("qemu-user"));
+        let release = concat!(env!("CARGO_MANIFEST_DIR"), "/../target/dist");
+        script::run(
+            "servers/arm64.sh",
+            4,
+            &[],
+            &[("INSTALLED", installed("").as_os_str()), ("DIST", release.as_ref())],
+        );
+    }
 }

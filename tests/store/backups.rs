@@ -92,30 +92,34 @@ fn a_full_disk_is_told() {
     until("there is a backup", || backups(&cluster).filter(|found| found["failure"].is_null()));
 }
 
-/// The store is restored on another node. Then the first one comes back with the old store: both clusters run, and both
-/// say so.
-#[test]
-fn an_old_store_is_noticed() {
-    let (mut first, mut second) = (Cluster::with_spec("cluster: shop\n"), Cluster::empty());
-    let mut address = || format!("127.0.0.1:{}", first.ports.one());
-    let (etcd, gossip, other_gossip) = (address(), address(), address());
-    let hosting = ["agent", "--node", "n1", "--etcd", &etcd, "--gossip", &gossip];
-    first.start_and_wait(&hosting);
-    first.ok(&["apply"]);
-    second.start(&["agent", "--node", "n2", "--store", &format!("http://{etcd}"), "--gossip", &other_gossip]);
-    let is_member = |status: &Value| status["members"].as_array().is_some_and(|members| members.len() == 2);
-    first.until_status("both are members", is_member);
-    let backup = second.path("backup.db").display().to_string();
-    first.ok(&["store", "snapshot", &backup]);
+mod long {
+    use super::*;
 
-    first.kill_agent();
-    second.kill_agent();
-    second.ok(&["store", "restore", "backup.db", "--data", "data"]);
-    second.start_and_wait(&["agent", "--node", "n2", "--etcd", "127.0.0.1:0", "--gossip", &other_gossip]);
-    first.start(&hosting);
-    let notice = |node: &str| format!("node/{node}  running, but it does not use this store");
-    first.until_shown(&["status"], &notice("n2"));
-    second.until_shown(&["status"], &notice("n1"));
-    assert!(first.ok(&["explain", "cluster/shop"]).contains("n2: running, but it does not use this store"));
-    until("the log warns", || first.log().contains("stop the agents that use the old one").then_some(()));
+    /// The store is restored on another node. Then the first one comes back with the old store: both clusters run, and both
+    /// say so.
+    #[test]
+    fn an_old_store_is_noticed() {
+        let (mut first, mut second) = (Cluster::with_spec("cluster: shop\n"), Cluster::empty());
+        let mut address = || format!("127.0.0.1:{}", first.ports.one());
+        let (etcd, gossip, other_gossip) = (address(), address(), address());
+        let hosting = ["agent", "--node", "n1", "--etcd", &etcd, "--gossip", &gossip];
+        first.start_and_wait(&hosting);
+        first.ok(&["apply"]);
+        second.start(&["agent", "--node", "n2", "--store", &format!("http://{etcd}"), "--gossip", &other_gossip]);
+        let is_member = |status: &Value| status["members"].as_array().is_some_and(|members| members.len() == 2);
+        first.until_status("both are members", is_member);
+        let backup = second.path("backup.db").display().to_string();
+        first.ok(&["store", "snapshot", &backup]);
+
+        first.kill_agent();
+        second.kill_agent();
+        second.ok(&["store", "restore", "backup.db", "--data", "data"]);
+        second.start_and_wait(&["agent", "--node", "n2", "--etcd", "127.0.0.1:0", "--gossip", &other_gossip]);
+        first.start(&hosting);
+        let notice = |node: &str| format!("node/{node}  running, but it does not use this store");
+        first.until_shown(&["status"], &notice("n2"));
+        second.until_shown(&["status"], &notice("n1"));
+        assert!(first.ok(&["explain", "cluster/shop"]).contains("n2: running, but it does not use this store"));
+        until("the log warns", || first.log().contains("stop the agents that use the old one").then_some(()));
+    }
 }

@@ -19,69 +19,6 @@ fn agent() -> Cluster {
     cluster
 }
 
-/// Keys, versions, leases and history of an agent's store are the same in one restored from its snapshot, by `etcdctl`'s
-/// own eyes; and so are those of a real etcd's snapshot, compacted in the middle of its history.
-#[test]
-fn a_restored_store_is_the_same() {
-    needs!("etcd", "etcdctl");
-    let agent = Agent::start();
-    let etcd = support::etcd3::Etcd::start();
-    for (number, store) in [&*agent, &*etcd].into_iter().enumerate() {
-        for key in 0..60 {
-            store.ok(&["put", &format!("k/{key:02}"), "first"]);
-        }
-        store.ok(&["del", "k/1", "--prefix"]);
-        store.ok(&["put", "k/05", "second"]);
-        let compacted = store.revision();
-        store.ok(&["put", "k/05", "third"]);
-        store.ok(&["del", "k/2", "--prefix"]);
-        let said = store.ok(&["lease", "grant", "600"]);
-        let lease = said.split(' ').nth(1).expect("an id");
-        store.ok(&["put", "leased", "1", "--lease", lease]);
-        store.ok(&["put", "k/11", &"long ".repeat(20_000)]);
-        store.txn("\nput t/a 1\nput t/b 2\ndel k/30\n\n\n");
-        if number == 1 {
-            store.ok(&["compact", &compacted.to_string()]);
-        }
-        store.ok(&["snapshot", "save", "theirs.db"]);
-        let url = format!("http://{}", store.endpoint);
-        let ours = agent.cluster.ok(&["store", "snapshot", "ours.db", "--store", &url, "--json"]);
-        let ours: Value = serde_json::from_str(&ours).expect("JSON");
-        assert_eq!(ours["revision"], store.revision(), "{ours}");
-
-        let theirs = store.folder.join("theirs.db").display().to_string();
-        for (file, data) in [("ours.db", format!("from-ours-{number}")), (&theirs, format!("from-theirs-{number}"))] {
-            let told: Value =
-                serde_json::from_str(&agent.cluster.ok(&["store", "restore", file, "--data", &data, "--json"]))
-                    .expect("JSON");
-            assert_eq!(told["revision"], store.revision(), "{told}");
-            let refused = agent.cluster.fails(3, &["store", "restore", file, "--data", &data]);
-            assert!(refused.contains("has a store already"), "{refused}");
-            let restored = Restored::start(&agent, &data, number == 0 && file == "ours.db");
-            // The agent that runs on it has written since: what was there is compared as of then.
-            let at = |words: &[&str], revision: i64| {
-                let revision = revision.to_string();
-                let words = [words, &["--rev", &revision]].concat();
-                let [one, other] = [store, &restored.ctl].map(|ctl| {
-                    let mut answer = ctl.json(&words);
-                    answer.as_object_mut().expect("an object").remove("header");
-                    answer
-                });
-                assert_eq!(one, other, "{file} {words:?}");
-            };
-            at(&["get", "", "--from-key"], store.revision());
-            at(&["get", "", "--from-key"], compacted);
-            at(&["get", "k/05"], compacted + 1);
-            let keys = ["lease", "timetolive", lease, "--keys"];
-            let attached = restored.ctl.ok(&keys);
-            assert!(attached.contains("granted with TTL(600s)") && attached.contains("keys([leased])"), "{attached}");
-            let from = (compacted + 1).to_string();
-            let history = |ctl: &support::etcd3::Ctl| ctl.follow(&["watch", "k/", "--prefix", "--rev", &from]).lines(9);
-            assert_eq!(history(store), history(&restored.ctl), "{file}");
-        }
-    }
-}
-
 /// A second agent on a restored folder.
 struct Restored {
     _cluster: Cluster,
@@ -225,4 +162,76 @@ fn a_full_store_locks_nobody_out() {
 
 fn cluster_healthy(count: usize) -> impl Fn(&Value) -> bool {
     move |status| support::healthy(status, "web") == count && support::instances(status, "web").len() == count
+}
+
+mod long {
+    use super::*;
+
+    /// Keys, versions, leases and history of an agent's store are the same in one restored from its snapshot, by `etcdctl`'s
+    /// own eyes; and so are those of a real etcd's snapshot, compacted in the middle of its history.
+    #[test]
+    fn a_restored_store_is_the_same() {
+        needs!("etcd", "etcdctl");
+        let agent = Agent::start();
+        let etcd = support::etcd3::Etcd::start();
+        for (number, store) in [&*agent, &*etcd].into_iter().enumerate() {
+            for key in 0..60 {
+                store.ok(&["put", &format!("k/{key:02}"), "first"]);
+            }
+            store.ok(&["del", "k/1", "--prefix"]);
+            store.ok(&["put", "k/05", "second"]);
+            let compacted = store.revision();
+            store.ok(&["put", "k/05", "third"]);
+            store.ok(&["del", "k/2", "--prefix"]);
+            let said = store.ok(&["lease", "grant", "600"]);
+            let lease = said.split(' ').nth(1).expect("an id");
+            store.ok(&["put", "leased", "1", "--lease", lease]);
+            store.ok(&["put", "k/11", &"long ".repeat(20_000)]);
+            store.txn("\nput t/a 1\nput t/b 2\ndel k/30\n\n\n");
+            if number == 1 {
+                store.ok(&["compact", &compacted.to_string()]);
+            }
+            store.ok(&["snapshot", "save", "theirs.db"]);
+            let url = format!("http://{}", store.endpoint);
+            let ours = agent.cluster.ok(&["store", "snapshot", "ours.db", "--store", &url, "--json"]);
+            let ours: Value = serde_json::from_str(&ours).expect("JSON");
+            assert_eq!(ours["revision"], store.revision(), "{ours}");
+
+            let theirs = store.folder.join("theirs.db").display().to_string();
+            for (file, data) in [("ours.db", format!("from-ours-{number}")), (&theirs, format!("from-theirs-{number}"))]
+            {
+                let told: Value =
+                    serde_json::from_str(&agent.cluster.ok(&["store", "restore", file, "--data", &data, "--json"]))
+                        .expect("JSON");
+                assert_eq!(told["revision"], store.revision(), "{told}");
+                let refused = agent.cluster.fails(3, &["store", "restore", file, "--data", &data]);
+                assert!(refused.contains("has a store already"), "{refused}");
+                let restored = Restored::start(&agent, &data, number == 0 && file == "ours.db");
+                // The agent that runs on it has written since: what was there is compared as of then.
+                let at = |words: &[&str], revision: i64| {
+                    let revision = revision.to_string();
+                    let words = [words, &["--rev", &revision]].concat();
+                    let [one, other] = [store, &restored.ctl].map(|ctl| {
+                        let mut answer = ctl.json(&words);
+                        answer.as_object_mut().expect("an object").remove("header");
+                        answer
+                    });
+                    assert_eq!(one, other, "{file} {words:?}");
+                };
+                at(&["get", "", "--from-key"], store.revision());
+                at(&["get", "", "--from-key"], compacted);
+                at(&["get", "k/05"], compacted + 1);
+                let keys = ["lease", "timetolive", lease, "--keys"];
+                let attached = restored.ctl.ok(&keys);
+                assert!(
+                    attached.contains("granted with TTL(600s)") && attached.contains("keys([leased])"),
+                    "{attached}"
+                );
+                let from = (compacted + 1).to_string();
+                let history =
+                    |ctl: &support::etcd3::Ctl| ctl.follow(&["watch", "k/", "--prefix", "--rev", &from]).lines(9);
+                assert_eq!(history(store), history(&restored.ctl), "{file}");
+            }
+        }
+    }
 }

@@ -227,87 +227,91 @@ fn a_new_address_is_not_a_move() {
     assert!(site.cluster.log().contains("--store leads elsewhere"), "{}", site.cluster.log());
 }
 
-/// kill -9 of the mover when it has left each of its marks, and of the agent: before the decision the store is where it was
-/// and the next mover goes on; after it, all go over without the mover. Nothing acknowledged is lost.
-#[test]
-fn killed_on_the_way() {
-    needs!("etcd");
-    let etcd = Etcd::start(3);
-    let mut site = Site::start();
-    let client = site.client();
-    site.runtime.block_on(async {
-        for key in 0..300 {
-            client.put(PutRequest::new(format!("k/{key:03}"), "value")).await.expect("put");
-        }
-    });
-    let mut load = site.runtime.block_on(async { Load::start(&site.client(), WRITERS, size(25, 10) * PAUSE) });
-    site.runtime.block_on(load.more(100));
-    let urls = etcd.urls();
-    let direct = etcd.with(|store| async move { store });
-    let decided = |kv: &KeyValue| kv.value.windows(8).any(|some| some == b"\"copied\"");
-    // What is waited for, and where.
-    type Mark = (&'static str, bool, bool);
-    let marks: [Mark; 5] = [
-        (MOVER, true, false),
-        (COPY, false, false),
-        ("load/0", false, false),
-        (MOVED, true, false),
-        (MOVED, true, true),
-    ];
-    for (key, at_source, decision) in marks {
-        // After the decision nobody but the target is left to do anything: both are killed.
-        for agent_too in if decision { &[true][..] } else { &[false, true] }.iter().copied() {
-            let store = if at_source { client.clone() } else { direct.clone() };
-            let mut watch = site.runtime.block_on(store.watch(WatchRequest::key(key))).expect("a watch");
-            // One that was killed holds its lease for some seconds.
-            let mut mover = until("a mover begins", || {
-                let mut mover = site.mover(&urls);
-                let begins = site.runtime.block_on(async {
-                    loop {
-                        match tokio::time::timeout(LOOK, watch.next()).await {
-                            Ok(item) => {
-                                let WatchItem::Events { events, .. } = item?.ok()? else { continue };
-                                let put = |kv: &KeyValue| !kv.value.is_empty() && (!decision || decided(kv));
-                                if events.iter().any(|event| put(&event.kv)) {
-                                    return Some(());
+mod long {
+    use super::*;
+
+    /// kill -9 of the mover when it has left each of its marks, and of the agent: before the decision the store is where it was
+    /// and the next mover goes on; after it, all go over without the mover. Nothing acknowledged is lost.
+    #[test]
+    fn killed_on_the_way() {
+        needs!("etcd");
+        let etcd = Etcd::start(3);
+        let mut site = Site::start();
+        let client = site.client();
+        site.runtime.block_on(async {
+            for key in 0..300 {
+                client.put(PutRequest::new(format!("k/{key:03}"), "value")).await.expect("put");
+            }
+        });
+        let mut load = site.runtime.block_on(async { Load::start(&site.client(), WRITERS, size(25, 10) * PAUSE) });
+        site.runtime.block_on(load.more(100));
+        let urls = etcd.urls();
+        let direct = etcd.with(|store| async move { store });
+        let decided = |kv: &KeyValue| kv.value.windows(8).any(|some| some == b"\"copied\"");
+        // What is waited for, and where.
+        type Mark = (&'static str, bool, bool);
+        let marks: [Mark; 5] = [
+            (MOVER, true, false),
+            (COPY, false, false),
+            ("load/0", false, false),
+            (MOVED, true, false),
+            (MOVED, true, true),
+        ];
+        for (key, at_source, decision) in marks {
+            // After the decision nobody but the target is left to do anything: both are killed.
+            for agent_too in if decision { &[true][..] } else { &[false, true] }.iter().copied() {
+                let store = if at_source { client.clone() } else { direct.clone() };
+                let mut watch = site.runtime.block_on(store.watch(WatchRequest::key(key))).expect("a watch");
+                // One that was killed holds its lease for some seconds.
+                let mut mover = until("a mover begins", || {
+                    let mut mover = site.mover(&urls);
+                    let begins = site.runtime.block_on(async {
+                        loop {
+                            match tokio::time::timeout(LOOK, watch.next()).await {
+                                Ok(item) => {
+                                    let WatchItem::Events { events, .. } = item?.ok()? else { continue };
+                                    let put = |kv: &KeyValue| !kv.value.is_empty() && (!decision || decided(kv));
+                                    if events.iter().any(|event| put(&event.kv)) {
+                                        return Some(());
+                                    }
                                 }
+                                // It was refused: the lease of the one before has not ended yet.
+                                Err(_) if mover.try_wait().ok()?.is_some() => return None,
+                                Err(_) => {}
                             }
-                            // It was refused: the lease of the one before has not ended yet.
-                            Err(_) if mover.try_wait().ok()?.is_some() => return None,
-                            Err(_) => {}
                         }
+                    });
+                    if begins.is_none() {
+                        let _ = mover.kill();
+                        let _ = mover.wait();
                     }
+                    begins.map(|()| mover)
                 });
-                if begins.is_none() {
-                    let _ = mover.kill();
-                    let _ = mover.wait();
+                mover.kill().expect("it can be killed");
+                mover.wait().expect("it ends");
+                if agent_too {
+                    site.cluster.kill_agent();
+                    site.restart();
                 }
-                begins.map(|()| mover)
-            });
-            mover.kill().expect("it can be killed");
-            mover.wait().expect("it ends");
-            if agent_too {
-                site.cluster.kill_agent();
-                site.restart();
-            }
-            site.runtime.block_on(load.more(50));
-            // The door tells of the old place, where there is never a copy, or of the new one.
-            let is_moved = until("the fence is gone", || {
-                let found = site.runtime.block_on(client.range(RangeRequest::prefix(RESERVED))).ok()?;
-                let has = |key: &str| found.kvs.iter().any(|kv| kv.key == key);
-                (!has(MOVED)).then(|| has(COPY) || has(PLACE))
-            });
-            if decision {
-                assert!(is_moved, "what is decided stays decided");
-                until("the move is finished without its mover", || etcd.keys(COPY).is_empty().then_some(()));
-            }
-            if is_moved {
                 site.runtime.block_on(load.more(50));
-                site.runtime.block_on(load.end(&client));
-                site.runtime.block_on(load.end(&direct));
-                return;
+                // The door tells of the old place, where there is never a copy, or of the new one.
+                let is_moved = until("the fence is gone", || {
+                    let found = site.runtime.block_on(client.range(RangeRequest::prefix(RESERVED))).ok()?;
+                    let has = |key: &str| found.kvs.iter().any(|kv| kv.key == key);
+                    (!has(MOVED)).then(|| has(COPY) || has(PLACE))
+                });
+                if decision {
+                    assert!(is_moved, "what is decided stays decided");
+                    until("the move is finished without its mover", || etcd.keys(COPY).is_empty().then_some(()));
+                }
+                if is_moved {
+                    site.runtime.block_on(load.more(50));
+                    site.runtime.block_on(load.end(&client));
+                    site.runtime.block_on(load.end(&direct));
+                    return;
+                }
             }
         }
+        panic!("the last mark is the decision");
     }
-    panic!("the last mark is the decision");
 }

@@ -112,93 +112,98 @@ impl Fleet {
     }
 }
 
-#[test]
-fn each_node_with_a_member_may_fail() {
-    needs!(NAMESPACES, WEB, "etcd");
-    let mut fleet = fleet(&[]);
-    let output = fleet.agent(1).command(&["apply"]).current_dir(&fleet.site).output().expect("it runs");
-    assert!(output.status.success(), "{}{}", String::from_utf8_lossy(&output.stderr), fleet.agent(1).log());
-    fleet.is_whole(4, "the start");
+mod long {
+    use super::*;
 
-    let stop = fleet.folder.path().join("stop").to_string_lossy().into_owned();
-    let requests = fleet.spawn("steady.py", &["http://127.0.0.1:8080/", &stop]);
-    let keys = fleet.agent(4).path("data/keys").to_string_lossy().into_owned();
-    let urls: Vec<String> = (1..=HOSTS).map(|host| format!("https://{}:2379", Hosts::address(host))).collect();
-    let mut words = vec![keys.as_str(), stop.as_str()];
-    words.extend(urls.iter().map(String::as_str));
-    let writes = fleet.spawn("counter.py", &words);
+    #[test]
+    fn each_node_with_a_member_may_fail() {
+        needs!(NAMESPACES, WEB, "etcd");
+        let mut fleet = fleet(&[]);
+        let output = fleet.agent(1).command(&["apply"]).current_dir(&fleet.site).output().expect("it runs");
+        assert!(output.status.success(), "{}{}", String::from_utf8_lossy(&output.stderr), fleet.agent(1).log());
+        fleet.is_whole(4, "the start");
 
-    let said = fleet.run(&["store", "replicate", "--members", "3"]);
-    assert!(said.contains("It survives the loss of 1 node"), "{said}{}", fleet.agent(1).log());
-    fleet.can_lose(1, "it was replicated");
-    for host in 1..=if full() { 3 } else { 1 } {
-        fleet.kill(host);
-        let status = fleet.can_lose(0, "a node is killed");
+        let stop = fleet.folder.path().join("stop").to_string_lossy().into_owned();
+        let requests = fleet.spawn("steady.py", &["http://127.0.0.1:8080/", &stop]);
+        let keys = fleet.agent(4).path("data/keys").to_string_lossy().into_owned();
+        let urls: Vec<String> = (1..=HOSTS).map(|host| format!("https://{}:2379", Hosts::address(host))).collect();
+        let mut words = vec![keys.as_str(), stop.as_str()];
+        words.extend(urls.iter().map(String::as_str));
+        let writes = fleet.spawn("counter.py", &words);
+
+        let said = fleet.run(&["store", "replicate", "--members", "3"]);
+        assert!(said.contains("It survives the loss of 1 node"), "{said}{}", fleet.agent(1).log());
+        fleet.can_lose(1, "it was replicated");
+        for host in 1..=if full() { 3 } else { 1 } {
+            fleet.kill(host);
+            let status = fleet.can_lose(0, "a node is killed");
+            assert_eq!(status["members"].as_array().map_or(0, Vec::len), 3, "{status}");
+            fleet.is_whole(3, "a node is killed");
+            let line = format!("node/n{host}  store member has failed with its node");
+            fleet.agent(4).until_shown(&["status"], &line);
+            fleet.start(host);
+            fleet.can_lose(1, "a node is back");
+            fleet.is_whole(4, "a node is back");
+        }
+
+        fleet.kill(2);
+        until("its failure is noticed", || {
+            fleet.run(&["serf", "members", "--status", "failed"]).contains("n2").then_some(())
+        });
+        // An order in the moment in which etcd elects another leader is refused, and given again.
+        let removed = || fleet.run(&["node", "remove", "n2"]).contains("Node n2 has left the cluster").then_some(());
+        until("n2 is removed", removed);
+        let status = until("n4 has a member in place of n2", || {
+            let status = fleet.can_lose(1, "a node was removed");
+            let members = status["members"].as_array()?;
+            members.iter().any(|member| member["name"] == "n4-4").then_some(status.clone())
+        });
         assert_eq!(status["members"].as_array().map_or(0, Vec::len), 3, "{status}");
-        fleet.is_whole(3, "a node is killed");
-        let line = format!("node/n{host}  store member has failed with its node");
-        fleet.agent(4).until_shown(&["status"], &line);
-        fleet.start(host);
-        fleet.can_lose(1, "a node is back");
-        fleet.is_whole(4, "a node is back");
+        fleet.is_whole(3, "a node was replaced");
+
+        let is_enough =
+            |key| fleet.output(&["kv", "get", &format!("load/{key}")]).0.trim().parse().is_ok_and(|it: u64| it > 101);
+        until("each key was written often", || (0..4).all(is_enough).then_some(()));
+        std::fs::write(&stop, "").expect("written");
+        let text =
+            |child: Child| String::from_utf8_lossy(&child.wait_with_output().expect("it ends").stdout).into_owned();
+        let (requests, writes) = (text(requests), text(writes));
+        assert!(requests.lines().count() == 1, "requests failed: {requests}");
+        let acknowledged: Vec<u64> = serde_json::from_str(&writes).expect("a list");
+        for (key, acknowledged) in acknowledged.into_iter().enumerate() {
+            let stored: u64 = fleet.output(&["kv", "get", &format!("load/{key}")]).0.trim().parse().expect("a number");
+            // A write without an answer may be there.
+            assert!(
+                acknowledged > 100 && (stored == acknowledged || stored == acknowledged + 1),
+                "{key}: {stored}, {writes}"
+            );
+        }
+        // The node that was replaced comes back without its member.
+        fleet.start(2);
+        fleet.is_whole(4, "the replaced node is back");
+        until("its old member is given up", || (!fleet.agent(2).path("data/etcd/member.json").exists()).then_some(()));
+        fleet.can_lose(1, "the end");
     }
 
-    fleet.kill(2);
-    until("its failure is noticed", || {
-        fleet.run(&["serf", "members", "--status", "failed"]).contains("n2").then_some(())
-    });
-    // An order in the moment in which etcd elects another leader is refused, and given again.
-    let removed = || fleet.run(&["node", "remove", "n2"]).contains("Node n2 has left the cluster").then_some(());
-    until("n2 is removed", removed);
-    let status = until("n4 has a member in place of n2", || {
-        let status = fleet.can_lose(1, "a node was removed");
-        let members = status["members"].as_array()?;
-        members.iter().any(|member| member["name"] == "n4-4").then_some(status.clone())
-    });
-    assert_eq!(status["members"].as_array().map_or(0, Vec::len), 3, "{status}");
-    fleet.is_whole(3, "a node was replaced");
+    /// etcd's alarm outlasts its cause, and keeps out an agent that starts.
+    #[test]
+    fn a_full_store_takes_writes_again_when_keys_are_deleted() {
+        needs!(NAMESPACES, "etcd");
+        let mut fleet = fleet(&["--quota-backend-bytes", "4MiB"]);
+        fleet.run(&["store", "replicate", "--members", "3"]);
+        fleet.can_lose(1, "it was replicated");
+        let value = "x".repeat(120_000);
+        let put = |key| fleet.output(&["kv", "put", &format!("big/{key}"), &value]).1;
+        let refusal = (0..200).map(put).find(|error| error.starts_with("regrow:")).expect("the store fills");
+        assert!(refusal.contains("exceed the store's quota"), "{refusal}");
 
-    let is_enough =
-        |key| fleet.output(&["kv", "get", &format!("load/{key}")]).0.trim().parse().is_ok_and(|it: u64| it > 101);
-    until("each key was written often", || (0..4).all(is_enough).then_some(()));
-    std::fs::write(&stop, "").expect("written");
-    let text = |child: Child| String::from_utf8_lossy(&child.wait_with_output().expect("it ends").stdout).into_owned();
-    let (requests, writes) = (text(requests), text(writes));
-    assert!(requests.lines().count() == 1, "requests failed: {requests}");
-    let acknowledged: Vec<u64> = serde_json::from_str(&writes).expect("a list");
-    for (key, acknowledged) in acknowledged.into_iter().enumerate() {
-        let stored: u64 = fleet.output(&["kv", "get", &format!("load/{key}")]).0.trim().parse().expect("a number");
-        // A write without an answer may be there.
-        assert!(
-            acknowledged > 100 && (stored == acknowledged || stored == acknowledged + 1),
-            "{key}: {stored}, {writes}"
-        );
+        fleet.agents[2].kill_agent();
+        fleet.start(3);
+        fleet.run(&["kv", "del", "big/", "--prefix"]);
+        until("a write succeeds", || {
+            fleet.run(&["kv", "put", "small", "yes"]);
+            (fleet.output(&["kv", "get", "small"]).0.trim() == "yes").then_some(())
+        });
+        until("the agent is back", || fleet.agent(3).try_status());
     }
-    // The node that was replaced comes back without its member.
-    fleet.start(2);
-    fleet.is_whole(4, "the replaced node is back");
-    until("its old member is given up", || (!fleet.agent(2).path("data/etcd/member.json").exists()).then_some(()));
-    fleet.can_lose(1, "the end");
-}
-
-/// etcd's alarm outlasts its cause, and keeps out an agent that starts.
-#[test]
-fn a_full_store_takes_writes_again_when_keys_are_deleted() {
-    needs!(NAMESPACES, "etcd");
-    let mut fleet = fleet(&["--quota-backend-bytes", "4MiB"]);
-    fleet.run(&["store", "replicate", "--members", "3"]);
-    fleet.can_lose(1, "it was replicated");
-    let value = "x".repeat(120_000);
-    let put = |key| fleet.output(&["kv", "put", &format!("big/{key}"), &value]).1;
-    let refusal = (0..200).map(put).find(|error| error.starts_with("regrow:")).expect("the store fills");
-    assert!(refusal.contains("exceed the store's quota"), "{refusal}");
-
-    fleet.agents[2].kill_agent();
-    fleet.start(3);
-    fleet.run(&["kv", "del", "big/", "--prefix"]);
-    until("a write succeeds", || {
-        fleet.run(&["kv", "put", "small", "yes"]);
-        (fleet.output(&["kv", "get", "small"]).0.trim() == "yes").then_some(())
-    });
-    until("the agent is back", || fleet.agent(3).try_status());
 }

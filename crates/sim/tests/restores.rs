@@ -67,14 +67,18 @@ fn a_restore_that_does_not_wait_for_the_stop_is_found() {
     });
 }
 
-#[test]
-fn a_restore_that_accepts_any_data_is_found() {
-    finds(Rule::CurrentData, |record| {
-        if let Record::Data(_, data) = record
-            && data.datasets.iter().any(|dataset| dataset.is_restored)
-            && data.state == DataState::Identified
-        {
-            data.state = DataState::Accepted;
-        }
-    });
+mod long {
+    use super::*;
+
+    #[test]
+    fn a_restore_that_accepts_any_data_is_found() {
+        finds(Rule::CurrentData, |record| {
+            if let Record::Data(_, data) = record
+                && data.datasets.iter().any(|dataset| dataset.is_restored)
+                && data.state == DataState::Identified
+            {
+                data.state = DataState::Accepted;
+            }
+        });
+    }
 }

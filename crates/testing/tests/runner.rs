@@ -21,10 +21,7 @@ profile.short.default-filter = "not test(=long)"
 #[test]
 fn long_scenarios_are_counted_and_run_only_in_test_all() {
     let project = Project::new();
-    project.passes(
-        "make test",
-        "Left to make test-all: 1 (the long scenarios of .config/nextest.toml)\n2 passed, 0 failed",
-    );
+    project.passes("make test", "Left to make test-all: 1 (the long scenarios)\n2 passed, 0 failed");
     project.passes("make test-all", "Left to make soak: 1\n3 passed, 0 failed");
     project.passes(r#"make test-all ONLY="-E 'test(/^long$/)'""#, "\n1 passed, 0 failed");
     project.fails("make test ONLY=long", "Left to make test-all: 1\n    long\n");

@@ -151,57 +151,6 @@ async fn reshard_under_load_loses_nothing() -> Result<()> {
     Ok(())
 }
 
-/// A master and a replica come in, get slots and keys, and go again.
-#[tokio::test]
-async fn nodes_come_and_go() -> Result<()> {
-    needs!(REDIS);
-    let servers = six()?;
-    create(&servers)?;
-    let seed = &servers[0].address;
-    let entry = seed.to_string();
-    fill(seed).await?;
-    for server in &servers {
-        server.cli(&["FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() return 1 end)"])?;
-    }
-
-    let (master, replica) = (Server::node("127.0.0.1")?, Server::node("127.0.0.2")?);
-    regrow_ok(&["add-node", &entry, &master.address.to_string()])?;
-    whole(seed)?;
-    assert_eq!(regrow_ok(&["rebalance", &entry, "--yes"])?.out, "nothing to move\n");
-    let dry = regrow_ok(&["rebalance", &entry, "--include-empty", "--dry-run", "--json"])?.json();
-    assert_eq!((dry["done"].as_bool(), dry["slots"].as_u64()), (Some(false), Some(0)));
-    assert_eq!(regrow_ok(&["rebalance", &entry, "--include-empty", "--yes", "--json"])?.json()["slots"], 4096);
-    whole(seed)?;
-    all_there(seed).await?;
-    assert!(master.cli(&["FUNCTION", "LIST"])?.contains("lib"), "a new master gets the functions");
-    regrow_ok(&["add-node", &entry, &replica.address.to_string(), "--replica"])?;
-    whole(seed)?;
-    let ours = status(seed)?["masters"]
-        .as_array()
-        .context("masters")?
-        .iter()
-        .find(|node| node["address"] == master.address.to_string())
-        .cloned()
-        .context("the new master")?;
-    assert_eq!(ours["replicas"][0]["address"], replica.address.to_string(), "the replica goes where none is");
-
-    let taken = regrow(&["add-node", &entry, &replica.address.to_string()])?;
-    assert_eq!(taken.code, 3, "{taken:?}");
-    regrow_ok(&["remove-node", &entry, &replica.address.to_string(), "--yes"])?;
-    whole(seed)?;
-    assert_eq!(
-        regrow_ok(&["remove-node", &entry, &master.address.to_string(), "--yes", "--json"])?.json()["slots"],
-        4096
-    );
-    whole(seed)?;
-    all_there(seed).await?;
-    assert_eq!(status(seed)?["masters"].as_array().map(Vec::len), Some(3));
-    assert_eq!(regrow(&["remove-node", &entry, &master.address.to_string(), "--yes"])?.code, 4);
-    // Reset and empty, they can come in again.
-    regrow_ok(&["add-node", &entry, &master.address.to_string(), "--replica"])?;
-    whole(seed)
-}
-
 /// Everything that a broken move or a hand-made mistake leaves behind is found and mended without losing a key.
 #[tokio::test]
 async fn fix_mends_what_is_broken() -> Result<()> {
@@ -344,50 +293,109 @@ async fn masters_change() -> Result<()> {
     whole(&asked)
 }
 
-/// A cluster with passwords is reached, and keys move between its servers.
-#[tokio::test]
-async fn passwords() -> Result<()> {
-    needs!(REDIS);
-    let node = |host: &str| {
-        Server::start(
-            host,
-            &[
-                "--cluster-enabled",
-                "yes",
-                "--cluster-node-timeout",
-                "1000",
-                "--requirepass",
-                "s3cret",
-                "--masterauth",
-                "s3cret",
-            ],
-        )
-    };
-    let servers: Vec<Server> = HOSTS.iter().map(|host| node(host)).collect::<Result<_>>()?;
-    let addresses: Vec<String> = servers.iter().map(|server| server.address.to_string()).collect();
-    let locked = regrow(&["create", &addresses[0], &addresses[1], &addresses[2], "--yes"])?;
-    assert!(locked.code != 0 && locked.err.contains("NOAUTH"), "{locked:?}");
-    regrow_ok(&["create", &addresses[0], &addresses[1], &addresses[2], "--yes", "--password", "s3cret"])?;
-    let url = format!("redis-cluster://:s3cret@{}", addresses[0]);
-    let mut link =
-        Dialer { credentials: url.parse::<regrow_redis_client::url::Url>()?.credentials, ..Dialer::default() }
-            .connect(&servers[0].address)
-            .await?;
-    assert_matches!(link.call(&Command::new("SET").arg("{06S}key").arg("v")).await?, Value::Simple(_));
-    let moved = regrow_ok(&[
-        "reshard",
-        &url,
-        "--to",
-        &addresses[1],
-        "--from",
-        &addresses[0],
-        "--slots",
-        "5461",
-        "--yes",
-        "--json",
-    ])?;
-    assert_eq!((moved.json()["slots"].as_u64(), moved.json()["keys"].as_u64()), (Some(5461), Some(1)));
-    regrow_ok(&["check", &url])?;
-    assert!(!moved.out.contains("s3cret") && !moved.err.contains("s3cret"));
-    Ok(())
+mod long {
+    use super::*;
+
+    /// A master and a replica come in, get slots and keys, and go again.
+    #[tokio::test]
+    async fn nodes_come_and_go() -> Result<()> {
+        needs!(REDIS);
+        let servers = six()?;
+        create(&servers)?;
+        let seed = &servers[0].address;
+        let entry = seed.to_string();
+        fill(seed).await?;
+        for server in &servers {
+            server.cli(&[
+                "FUNCTION",
+                "LOAD",
+                "#!lua name=lib\nredis.register_function('f', function() return 1 end)",
+            ])?;
+        }
+
+        let (master, replica) = (Server::node("127.0.0.1")?, Server::node("127.0.0.2")?);
+        regrow_ok(&["add-node", &entry, &master.address.to_string()])?;
+        whole(seed)?;
+        assert_eq!(regrow_ok(&["rebalance", &entry, "--yes"])?.out, "nothing to move\n");
+        let dry = regrow_ok(&["rebalance", &entry, "--include-empty", "--dry-run", "--json"])?.json();
+        assert_eq!((dry["done"].as_bool(), dry["slots"].as_u64()), (Some(false), Some(0)));
+        assert_eq!(regrow_ok(&["rebalance", &entry, "--include-empty", "--yes", "--json"])?.json()["slots"], 4096);
+        whole(seed)?;
+        all_there(seed).await?;
+        assert!(master.cli(&["FUNCTION", "LIST"])?.contains("lib"), "a new master gets the functions");
+        regrow_ok(&["add-node", &entry, &replica.address.to_string(), "--replica"])?;
+        whole(seed)?;
+        let ours = status(seed)?["masters"]
+            .as_array()
+            .context("masters")?
+            .iter()
+            .find(|node| node["address"] == master.address.to_string())
+            .cloned()
+            .context("the new master")?;
+        assert_eq!(ours["replicas"][0]["address"], replica.address.to_string(), "the replica goes where none is");
+
+        let taken = regrow(&["add-node", &entry, &replica.address.to_string()])?;
+        assert_eq!(taken.code, 3, "{taken:?}");
+        regrow_ok(&["remove-node", &entry, &replica.address.to_string(), "--yes"])?;
+        whole(seed)?;
+        assert_eq!(
+            regrow_ok(&["remove-node", &entry, &master.address.to_string(), "--yes", "--json"])?.json()["slots"],
+            4096
+        );
+        whole(seed)?;
+        all_there(seed).await?;
+        assert_eq!(status(seed)?["masters"].as_array().map(Vec::len), Some(3));
+        assert_eq!(regrow(&["remove-node", &entry, &master.address.to_string(), "--yes"])?.code, 4);
+        // Reset and empty, they can come in again.
+        regrow_ok(&["add-node", &entry, &master.address.to_string(), "--replica"])?;
+        whole(seed)
+    }
+
+    /// A cluster with passwords is reached, and keys move between its servers.
+    #[tokio::test]
+    async fn passwords() -> Result<()> {
+        needs!(REDIS);
+        let node = |host: &str| {
+            Server::start(
+                host,
+                &[
+                    "--cluster-enabled",
+                    "yes",
+                    "--cluster-node-timeout",
+                    "1000",
+                    "--requirepass",
+                    "s3cret",
+                    "--masterauth",
+                    "s3cret",
+                ],
+            )
+        };
+        let servers: Vec<Server> = HOSTS.iter().map(|host| node(host)).collect::<Result<_>>()?;
+        let addresses: Vec<String> = servers.iter().map(|server| server.address.to_string()).collect();
+        let locked = regrow(&["create", &addresses[0], &addresses[1], &addresses[2], "--yes"])?;
+        assert!(locked.code != 0 && locked.err.contains("NOAUTH"), "{locked:?}");
+        regrow_ok(&["create", &addresses[0], &addresses[1], &addresses[2], "--yes", "--password", "s3cret"])?;
+        let url = format!("redis-cluster://:s3cret@{}", addresses[0]);
+        let mut link =
+            Dialer { credentials: url.parse::<regrow_redis_client::url::Url>()?.credentials, ..Dialer::default() }
+                .connect(&servers[0].address)
+                .await?;
+        assert_matches!(link.call(&Command::new("SET").arg("{06S}key").arg("v")).await?, Value::Simple(_));
+        let moved = regrow_ok(&[
+            "reshard",
+            &url,
+            "--to",
+            &addresses[1],
+            "--from",
+            &addresses[0],
+            "--slots",
+            "5461",
+            "--yes",
+            "--json",
+        ])?;
+        assert_eq!((moved.json()["slots"].as_u64(), moved.json()["keys"].as_u64()), (Some(5461), Some(1)));
+        regrow_ok(&["check", &url])?;
+        assert!(!moved.out.contains("s3cret") && !moved.err.contains("s3cret"));
+        Ok(())
+    }
 }

@@ -79,81 +79,97 @@ fn kill_a_master() -> Result<()> {
     break_a_master("kill")
 }
 
-#[test]
-fn stop_a_master() -> Result<()> {
-    needs!(REDIS);
-    break_a_master("stop")
-}
+mod long {
+    use super::*;
 
-/// A paused replica costs no write; limits that are broken make the drill fail; hands that are missing are asked for before
-/// anything is broken.
-#[test]
-fn pause_and_limits() -> Result<()> {
-    needs!(REDIS);
-    let servers = cluster()?;
-    let entry = servers[0].address.to_string();
-    let status = regrow_ok(&["status", "--json", &entry])?.json();
-    let replica = status["masters"][0]["replicas"][0]["address"].as_str().context("a replica")?.to_owned();
-    let calm = regrow_ok(&[
-        "drill",
-        &entry,
-        "--fault",
-        "pause",
-        "--node",
-        &replica,
-        "--yes",
-        "--json",
-        "--max-lost",
-        "0",
-        "--max-unavailable-ms",
-        "1000",
-    ])?;
-    let report = &calm.json()["drills"][0];
-    assert_eq!(
-        (report["role"].as_str(), report["lost"].as_u64(), report["promoted_ms"].as_u64()),
-        (Some("replica"), Some(0), None),
-        "{report}"
-    );
-    assert!(report["detected_ms"].as_u64().is_some() && report["redundant_ms"].as_u64().is_some(), "{report}");
-    whole(&servers[0].address)?;
+    #[test]
+    fn stop_a_master() -> Result<()> {
+        needs!(REDIS);
+        break_a_master("stop")
+    }
 
-    // One acknowledged write is taken away behind the drill's back, on its own master: exactly one is found to be lost.
-    let master = &servers[0].address;
-    let cli = format!("redis-cli -h {} -p {}", master.host, master.port);
-    let resume = format!("kill -CONT {{pid}} && {cli} DEL $({cli} --scan --pattern 'regrow:drill:*' | head -1)");
-    let robbed = regrow(&[
-        "drill",
-        &entry,
-        "--fault",
-        "pause",
-        "--node",
-        &replica,
-        "--resume-with",
-        &resume,
-        "--yes",
-        "--json",
-        "--max-lost",
-        "0",
-    ])?;
-    assert_eq!(robbed.code, 1, "{robbed:?}");
-    let report = &robbed.json()["drills"][0];
-    assert_eq!(report["role"].as_str(), Some("replica"), "{report}");
-    assert_eq!(report["lost"].as_u64().zip(report["lost_with_wait"].as_u64()).map(|(a, b)| a + b), Some(1), "{report}");
+    /// A paused replica costs no write; limits that are broken make the drill fail; hands that are missing are asked for before
+    /// anything is broken.
+    #[test]
+    fn pause_and_limits() -> Result<()> {
+        needs!(REDIS);
+        let servers = cluster()?;
+        let entry = servers[0].address.to_string();
+        let status = regrow_ok(&["status", "--json", &entry])?.json();
+        let replica = status["masters"][0]["replicas"][0]["address"].as_str().context("a replica")?.to_owned();
+        let calm = regrow_ok(&[
+            "drill",
+            &entry,
+            "--fault",
+            "pause",
+            "--node",
+            &replica,
+            "--yes",
+            "--json",
+            "--max-lost",
+            "0",
+            "--max-unavailable-ms",
+            "1000",
+        ])?;
+        let report = &calm.json()["drills"][0];
+        assert_eq!(
+            (report["role"].as_str(), report["lost"].as_u64(), report["promoted_ms"].as_u64()),
+            (Some("replica"), Some(0), None),
+            "{report}"
+        );
+        assert!(report["detected_ms"].as_u64().is_some() && report["redundant_ms"].as_u64().is_some(), "{report}");
+        whole(&servers[0].address)?;
 
-    // Without a name it is always the master of the first slot, whoever that is by then.
-    let strict = regrow(&["drill", &entry, "--fault", "pause,pause", "--yes", "--json", "--max-unavailable-ms", "1"])?;
-    assert_eq!(strict.code, 1, "{strict:?}");
-    let (drills, exceeded) = (&strict.json()["drills"], &strict.json()["exceeded"]);
-    assert_eq!((drills[0]["role"].as_str(), drills[1]["role"].as_str()), (Some("master"), Some("master")), "{drills}");
-    assert_ne!(drills[0]["node"], drills[1]["node"], "the first drill has made another the master");
-    assert!(exceeded[1].as_str().context("two are beyond")?.starts_with("no write was acknowledged for"), "{exceeded}");
-    whole(&servers[0].address)?;
-    clean(&servers)?;
+        // One acknowledged write is taken away behind the drill's back, on its own master: exactly one is found to be lost.
+        let master = &servers[0].address;
+        let cli = format!("redis-cli -h {} -p {}", master.host, master.port);
+        let resume = format!("kill -CONT {{pid}} && {cli} DEL $({cli} --scan --pattern 'regrow:drill:*' | head -1)");
+        let robbed = regrow(&[
+            "drill",
+            &entry,
+            "--fault",
+            "pause",
+            "--node",
+            &replica,
+            "--resume-with",
+            &resume,
+            "--yes",
+            "--json",
+            "--max-lost",
+            "0",
+        ])?;
+        assert_eq!(robbed.code, 1, "{robbed:?}");
+        let report = &robbed.json()["drills"][0];
+        assert_eq!(report["role"].as_str(), Some("replica"), "{report}");
+        assert_eq!(
+            report["lost"].as_u64().zip(report["lost_with_wait"].as_u64()).map(|(a, b)| a + b),
+            Some(1),
+            "{report}"
+        );
 
-    let handless = regrow(&["drill", &entry, "--fault", "kill", "--yes"])?;
-    assert_eq!(handless.code, 3, "{handless:?}");
-    assert!(handless.err.contains("say how to start it"), "{handless:?}");
-    let unasked = regrow(&["drill", &entry])?;
-    assert_eq!(unasked.code, 3, "{unasked:?}");
-    whole(&servers[0].address)
+        // Without a name it is always the master of the first slot, whoever that is by then.
+        let strict =
+            regrow(&["drill", &entry, "--fault", "pause,pause", "--yes", "--json", "--max-unavailable-ms", "1"])?;
+        assert_eq!(strict.code, 1, "{strict:?}");
+        let (drills, exceeded) = (&strict.json()["drills"], &strict.json()["exceeded"]);
+        assert_eq!(
+            (drills[0]["role"].as_str(), drills[1]["role"].as_str()),
+            (Some("master"), Some("master")),
+            "{drills}"
+        );
+        assert_ne!(drills[0]["node"], drills[1]["node"], "the first drill has made another the master");
+        assert!(
+            exceeded[1].as_str().context("two are beyond")?.starts_with("no write was acknowledged for"),
+            "{exceeded}"
+        );
+        whole(&servers[0].address)?;
+        clean(&servers)?;
+
+        let handless = regrow(&["drill", &entry, "--fault", "kill", "--yes"])?;
+        assert_eq!(handless.code, 3, "{handless:?}");
+        assert!(handless.err.contains("say how to start it"), "{handless:?}");
+        let unasked = regrow(&["drill", &entry])?;
+        assert_eq!(unasked.code, 3, "{unasked:?}");
+        whole(&servers[0].address)
+    }
 }

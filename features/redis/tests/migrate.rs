@@ -152,26 +152,6 @@ async fn a_switch_that_fails() -> Result<()> {
     Ok(())
 }
 
-/// A master of the target dies, its replica takes over, while live writes come: what the dead one had taken alone is applied
-/// anew.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_master_of_the_target_dies() -> Result<()> {
-    needs!(REDIS);
-    let source = server(&[])?;
-    fill(&source, size(3000, 500_000)).await?;
-    let mut target = cluster(3, 1)?;
-    let writers = Writers::start(&source.address, 2, true, 30);
-    let mut migrator = Migrator::new(&url(&source), &url(&target[0]), &[])?;
-    migrator.start()?;
-    migrator.until("in sync").await?;
-    fail_over(&mut target).await?;
-    writers.until_more(500).await?;
-    writers.end().await?;
-    migrator.cut_over().await?;
-    equal(&alone(&source), &masters(&target).await?, &[0]).await.with_context(|| migrator.said())?;
-    Ok(())
-}
-
 /// The link to the source is cut again and again; and once the source's backlog has gone on, so that only a new snapshot helps:
 /// what it does not hold is gone from the target, too.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -449,41 +429,6 @@ async fn between_databases() -> Result<()> {
     Ok(())
 }
 
-/// From a cluster to a cluster of another shape, and to one server; a master of the source fails over meanwhile.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn from_a_cluster() -> Result<()> {
-    needs!(REDIS);
-    let source = cluster(3, 1)?;
-    let target = cluster(4, 0)?;
-    let addresses = masters(&source).await?;
-    let from = format!("redis-cluster://{}", addresses[0]);
-    let mut client = Client::new(&source[0].address);
-    for index in 0..size(500, 100_000) {
-        let key = format!("k{index}");
-        client.call(&key, Command::new("SET").arg(&key).arg("1")).await?;
-    }
-    let mut migrator = Migrator::new(&from, &url(&target[0]), &[])?;
-    migrator.start()?;
-    migrator.until("in sync").await?;
-    for index in 0..500 {
-        let key = format!("k{index}");
-        client.call(&key, Command::new("INCR").arg(&key)).await?;
-        if index == 250 {
-            let replica = source.iter().find(|node| !addresses.contains(&node.address)).context("a replica")?;
-            regrow_ok(&["failover", &addresses[0].to_string(), &replica.address.to_string()])?;
-        }
-    }
-    migrator.cut_over().await?;
-    equal(&masters(&source).await?, &masters(&target).await?, &[0]).await.with_context(|| migrator.said())?;
-
-    let one = server(&[])?;
-    let state = tempfile::tempdir()?;
-    let state = state.path().join("s").display().to_string();
-    regrow_ok(&["migrate", "--from", &from, "--to", &url(&one), "--once", "--yes", "--state", &state])?;
-    equal(&masters(&source).await?, &alone(&one), &[0]).await?;
-    Ok(())
-}
-
 /// For these tests, a key that expires between the readings of the two sides is no difference. One that is lost, or expires early, is.
 #[tokio::test]
 async fn expiry_between_two_readings() -> Result<()> {
@@ -609,4 +554,63 @@ async fn found_by_a_sentinel() -> Result<()> {
     let left = open(&target).await?.call(&Command::new("KEYS").arg("regrow:*")).await?;
     assert_eq!(left, Value::Array(Vec::new()));
     Ok(())
+}
+
+mod long {
+    use super::*;
+
+    /// A master of the target dies, its replica takes over, while live writes come: what the dead one had taken alone is applied
+    /// anew.
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn a_master_of_the_target_dies() -> Result<()> {
+        needs!(REDIS);
+        let source = server(&[])?;
+        fill(&source, size(3000, 500_000)).await?;
+        let mut target = cluster(3, 1)?;
+        let writers = Writers::start(&source.address, 2, true, 30);
+        let mut migrator = Migrator::new(&url(&source), &url(&target[0]), &[])?;
+        migrator.start()?;
+        migrator.until("in sync").await?;
+        fail_over(&mut target).await?;
+        writers.until_more(500).await?;
+        writers.end().await?;
+        migrator.cut_over().await?;
+        equal(&alone(&source), &masters(&target).await?, &[0]).await.with_context(|| migrator.said())?;
+        Ok(())
+    }
+
+    /// From a cluster to a cluster of another shape, and to one server; a master of the source fails over meanwhile.
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn from_a_cluster() -> Result<()> {
+        needs!(REDIS);
+        let source = cluster(3, 1)?;
+        let target = cluster(4, 0)?;
+        let addresses = masters(&source).await?;
+        let from = format!("redis-cluster://{}", addresses[0]);
+        let mut client = Client::new(&source[0].address);
+        for index in 0..size(500, 100_000) {
+            let key = format!("k{index}");
+            client.call(&key, Command::new("SET").arg(&key).arg("1")).await?;
+        }
+        let mut migrator = Migrator::new(&from, &url(&target[0]), &[])?;
+        migrator.start()?;
+        migrator.until("in sync").await?;
+        for index in 0..500 {
+            let key = format!("k{index}");
+            client.call(&key, Command::new("INCR").arg(&key)).await?;
+            if index == 250 {
+                let replica = source.iter().find(|node| !addresses.contains(&node.address)).context("a replica")?;
+                regrow_ok(&["failover", &addresses[0].to_string(), &replica.address.to_string()])?;
+            }
+        }
+        migrator.cut_over().await?;
+        equal(&masters(&source).await?, &masters(&target).await?, &[0]).await.with_context(|| migrator.said())?;
+
+        let one = server(&[])?;
+        let state = tempfile::tempdir()?;
+        let state = state.path().join("s").display().to_string();
+        regrow_ok(&["migrate", "--from", &from, "--to", &url(&one), "--once", "--yes", "--state", &state])?;
+        equal(&masters(&source).await?, &alone(&one), &[0]).await?;
+        Ok(())
+    }
 }

@@ -180,41 +180,6 @@ fn base(state: &Path) -> Result<i64> {
     journal["base"].as_i64().context("its base")
 }
 
-/// A replica that missed the last writes is made master while keys are copied from it to another master: the copies are not made
-/// from what it has, but again when it has what it should.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn copies_are_not_made_from_a_stale_replica() -> Result<()> {
-    needs!(REDIS);
-    let (source, mut migrator, mut stale) = in_step().await?;
-    let (here, elsewhere) = (stale.here.clone(), stale.elsewhere.clone());
-    // More than the system's buffers hold on the way to it: the rest dies with the master.
-    let filler = "x".repeat(1 << 20);
-    let mut link = open(&source).await?;
-    let fill = |n| Command::new("SET").arg(format!("{here}filler:{n}")).arg(&filler);
-    send(&mut link, &(0..40).map(fill).collect::<Vec<_>>()).await?;
-    const COPIED: usize = 4000;
-    let set = |n| Command::new("SET").arg(format!("{here}from:{n}")).arg("value");
-    send(&mut link, &(0..COPIED).map(set).collect::<Vec<_>>()).await?;
-    stale.has(&format!("{here}from:{}", COPIED - 1)).await?;
-    let mut copying: Connection = Dialer::default().connect(&source.address).await?;
-    let copies = tokio::spawn(async move {
-        for n in 0..COPIED {
-            let copy = Command::new("COPY").arg(format!("{here}from:{n}")).arg(format!("{elsewhere}to:{n}"));
-            copying.call(&copy).await?;
-            if n % 10 == 0 {
-                tokio::time::sleep(Duration::from_millis(5)).await;
-            }
-        }
-        anyhow::Ok(())
-    });
-    tokio::time::sleep(Duration::from_secs(1)).await;
-    stale.promoted().await?;
-    copies.await??;
-    migrator.cut_over().await?;
-    equal(&alone(&source), &masters(&stale.target).await?, &[0]).await?;
-    Ok(())
-}
-
 /// A master that had no replica connected confirms alone. When it dies with the migrator, and its replica of before is made master,
 /// what is missing is noticed, though the writes were given up.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -237,4 +202,43 @@ async fn what_a_master_confirmed_alone_is_missed() -> Result<()> {
     migrator.cut_over().await?;
     equal(&alone(&source), &masters(&stale.target).await?, &[0]).await?;
     Ok(())
+}
+
+mod long {
+    use super::*;
+
+    /// A replica that missed the last writes is made master while keys are copied from it to another master: the copies are not made
+    /// from what it has, but again when it has what it should.
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn copies_are_not_made_from_a_stale_replica() -> Result<()> {
+        needs!(REDIS);
+        let (source, mut migrator, mut stale) = in_step().await?;
+        let (here, elsewhere) = (stale.here.clone(), stale.elsewhere.clone());
+        // More than the system's buffers hold on the way to it: the rest dies with the master.
+        let filler = "x".repeat(1 << 20);
+        let mut link = open(&source).await?;
+        let fill = |n| Command::new("SET").arg(format!("{here}filler:{n}")).arg(&filler);
+        send(&mut link, &(0..40).map(fill).collect::<Vec<_>>()).await?;
+        const COPIED: usize = 4000;
+        let set = |n| Command::new("SET").arg(format!("{here}from:{n}")).arg("value");
+        send(&mut link, &(0..COPIED).map(set).collect::<Vec<_>>()).await?;
+        stale.has(&format!("{here}from:{}", COPIED - 1)).await?;
+        let mut copying: Connection = Dialer::default().connect(&source.address).await?;
+        let copies = tokio::spawn(async move {
+            for n in 0..COPIED {
+                let copy = Command::new("COPY").arg(format!("{here}from:{n}")).arg(format!("{elsewhere}to:{n}"));
+                copying.call(&copy).await?;
+                if n % 10 == 0 {
+                    tokio::time::sleep(Duration::from_millis(5)).await;
+                }
+            }
+            anyhow::Ok(())
+        });
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        stale.promoted().await?;
+        copies.await??;
+        migrator.cut_over().await?;
+        equal(&alone(&source), &masters(&stale.target).await?, &[0]).await?;
+        Ok(())
+    }
 }

@@ -65,79 +65,6 @@ async fn refusals() -> Result<()> {
     Ok(())
 }
 
-/// Once, without live writes or events: every type and encoding, values in pieces and several databases arrive, with functions and expiries.
-#[tokio::test]
-async fn once() -> Result<()> {
-    needs!(REDIS);
-    let (source, target) = (server(&HOSTED)?, server(&[])?);
-    let mut link = open(&source).await?;
-    send(&mut link, &every_kind()).await?;
-    for command in largest(size(20 << 20, 512 << 20) as usize, size(200_000, 5_000_000)) {
-        link.call(&command).await?;
-    }
-    let big = |n: u64| {
-        let fields = (0..1000).map(|field| (format!("{n}:{field}"), "x".repeat(400)));
-        fields.fold(Command::new("HSET").arg("big hash"), |command, (field, value)| command.arg(field).arg(value))
-    };
-    send(&mut link, &(0..60).map(big).collect::<Vec<_>>()).await?;
-    let big =
-        |n: u64| Command::new("RPUSH").arg("big list").args((0..1000).map(|item| format!("{n}:{item}").repeat(20)));
-    send(&mut link, &(0..200).map(big).collect::<Vec<_>>()).await?;
-    send(&mut link, &[Command::new("PEXPIRE").arg("big list").number(7_654_321)]).await?;
-    let state = tempfile::tempdir()?;
-    let (from, to, state) = (url(&source), url(&target), state.path().join("s").display().to_string());
-    let words = ["migrate", "--by", "scan", "--from", &from, "--to", &to, "--db", "0=0", "--db", "3=3", "--once"];
-    let ran = regrow(&[&words[..], &["--yes", "--json", "--state", &state]].concat())?;
-    assert_eq!(ran.code, 0, "{ran:?}");
-    let outcome = ran.json();
-    assert_eq!((&outcome["done"], &outcome["verdict"]["different"]), (&true.into(), &0.into()));
-    assert_eq!(outcome["status"]["silent"]["count"], 0, "{outcome}");
-    same(&alone(&source), &alone(&target)).await?;
-    let keys = equal(&alone(&source), &alone(&target), &[3]).await?;
-    assert!(keys > 0);
-    assert!(target.cli(&["FUNCTION", "LIST"])?.contains("lib"));
-    assert!(!target.cli(&["KEYS", "*"])?.contains("regrow"), "our own keys are gone");
-    Ok(())
-}
-
-/// Writes of every family go on while the migrator is killed, the link is cut, a master of the target dies, and a database is
-/// emptied: at the end both sides are the same.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn through_trouble() -> Result<()> {
-    needs!(REDIS);
-    let source = hosted(&[])?;
-    fill(&source, size(5000, 500_000)).await?;
-    let mut target = cluster(3, 1)?;
-    let relay = Relay::start(&source.address).await?;
-    let (from, to) = (format!("redis://{}", relay.address), url(&target[0]));
-    let writers = Writers::start(&source.address, 2, true, 30);
-    let mut migrator = Migrator::new(&from, &to, &["--by", "scan", "--rate", &size(4000, 100_000).to_string()])?;
-    for pause in [400, 900] {
-        migrator.start()?;
-        // The fault itself: at any moment.
-        tokio::time::sleep(Duration::from_millis(pause)).await;
-        migrator.kill()?;
-    }
-    migrator.start()?;
-    migrator.until("in sync").await?;
-    relay.cut();
-    let mut link = open(&source).await?;
-    let gone: Vec<Command> = (0..500).map(|index| Command::new("DEL").arg(format!("small:{index}"))).collect();
-    send(&mut link, &gone).await?;
-    relay.mend();
-    fail_over(&mut target).await?;
-    migrator.until("reading all again").await?;
-    writers.until_more(500).await?;
-    send(&mut link, &[Command::new("FLUSHDB")]).await?;
-    let fresh = |index| Command::new("SET").arg(format!("fresh:{index}")).arg("v").arg("PX").number(5_000_000 + index);
-    send(&mut link, &(0..500u64).map(fresh).collect::<Vec<_>>()).await?;
-    writers.end().await?;
-    migrator.cut_over().await?;
-    let keys = equal(&alone(&source), &masters(&target).await?, &[0]).await.with_context(|| migrator.said())?;
-    assert!(keys >= 500, "{keys}");
-    Ok(())
-}
-
 /// Changes that send no event are migrated too: acknowledged, claimed and delivered stream entries, a library, and
 /// swapped databases.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -207,46 +134,6 @@ async fn renewed_expiries() -> Result<()> {
     Ok(())
 }
 
-/// From a cluster, whose master fails over meanwhile.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn from_a_cluster() -> Result<()> {
-    needs!(REDIS);
-    // Its own nodes replicate; that we could is not used.
-    let mut source = cluster(3, 1)?;
-    for node in &source {
-        node.cli(&["CONFIG", "SET", "notify-keyspace-events", "AE"])?;
-    }
-    let target = cluster(3, 0)?;
-    let to = url(&target[0]);
-    let from: Vec<String> = source.iter().map(|node| node.address.to_string()).collect();
-    let mut client = Client::new(&source[0].address);
-    for index in 0..2000 {
-        let key = format!("key:{index}");
-        client.call(&key, Command::new("SET").arg(&key).arg("v")).await?;
-    }
-    let mut migrator = Migrator::new(&format!("redis-cluster://{}", from.join(",")), &to, &["--by", "scan"])?;
-    migrator.start()?;
-    migrator.until("in sync").await?;
-    fail_over(&mut source).await?;
-    let patience = Patience::new("the source is whole again");
-    for address in masters(&source).await? {
-        let mut link = Dialer::default().connect(&address).await?;
-        while !link.text(&Command::new("CLUSTER INFO")).await?.contains("cluster_state:ok") {
-            patience.or_fail()?;
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-    }
-    let mut client = Client::new(&source[0].address);
-    for index in 1000..3000 {
-        let key = format!("key:{index}");
-        client.call(&key, Command::new("APPEND").arg(&key).arg("w")).await?;
-    }
-    migrator.cut_over().await?;
-    let keys = equal(&masters(&source).await?, &masters(&target).await?, &[0]).await?;
-    assert_eq!(keys, 3000, "{}", migrator.said());
-    Ok(())
-}
-
 /// From Redis 6.2, which tells what is left of a life only.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn from_six() -> Result<()> {
@@ -272,5 +159,123 @@ async fn from_six() -> Result<()> {
         }
         patience.or_fail().with_context(|| found[..found.len().min(10)].join("\n"))?;
         tokio::time::sleep(Duration::from_millis(500)).await;
+    }
+}
+
+mod long {
+    use super::*;
+
+    /// Once, without live writes or events: every type and encoding, values in pieces and several databases arrive, with functions and expiries.
+    #[tokio::test]
+    async fn once() -> Result<()> {
+        needs!(REDIS);
+        let (source, target) = (server(&HOSTED)?, server(&[])?);
+        let mut link = open(&source).await?;
+        send(&mut link, &every_kind()).await?;
+        for command in largest(size(20 << 20, 512 << 20) as usize, size(200_000, 5_000_000)) {
+            link.call(&command).await?;
+        }
+        let big = |n: u64| {
+            let fields = (0..1000).map(|field| (format!("{n}:{field}"), "x".repeat(400)));
+            fields.fold(Command::new("HSET").arg("big hash"), |command, (field, value)| command.arg(field).arg(value))
+        };
+        send(&mut link, &(0..60).map(big).collect::<Vec<_>>()).await?;
+        let big =
+            |n: u64| Command::new("RPUSH").arg("big list").args((0..1000).map(|item| format!("{n}:{item}").repeat(20)));
+        send(&mut link, &(0..200).map(big).collect::<Vec<_>>()).await?;
+        send(&mut link, &[Command::new("PEXPIRE").arg("big list").number(7_654_321)]).await?;
+        let state = tempfile::tempdir()?;
+        let (from, to, state) = (url(&source), url(&target), state.path().join("s").display().to_string());
+        let words = ["migrate", "--by", "scan", "--from", &from, "--to", &to, "--db", "0=0", "--db", "3=3", "--once"];
+        let ran = regrow(&[&words[..], &["--yes", "--json", "--state", &state]].concat())?;
+        assert_eq!(ran.code, 0, "{ran:?}");
+        let outcome = ran.json();
+        assert_eq!((&outcome["done"], &outcome["verdict"]["different"]), (&true.into(), &0.into()));
+        assert_eq!(outcome["status"]["silent"]["count"], 0, "{outcome}");
+        same(&alone(&source), &alone(&target)).await?;
+        let keys = equal(&alone(&source), &alone(&target), &[3]).await?;
+        assert!(keys > 0);
+        assert!(target.cli(&["FUNCTION", "LIST"])?.contains("lib"));
+        assert!(!target.cli(&["KEYS", "*"])?.contains("regrow"), "our own keys are gone");
+        Ok(())
+    }
+
+    /// Writes of every family go on while the migrator is killed, the link is cut, a master of the target dies, and a database is
+    /// emptied: at the end both sides are the same.
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn through_trouble() -> Result<()> {
+        needs!(REDIS);
+        let source = hosted(&[])?;
+        fill(&source, size(5000, 500_000)).await?;
+        let mut target = cluster(3, 1)?;
+        let relay = Relay::start(&source.address).await?;
+        let (from, to) = (format!("redis://{}", relay.address), url(&target[0]));
+        let writers = Writers::start(&source.address, 2, true, 30);
+        let mut migrator = Migrator::new(&from, &to, &["--by", "scan", "--rate", &size(4000, 100_000).to_string()])?;
+        for pause in [400, 900] {
+            migrator.start()?;
+            // The fault itself: at any moment.
+            tokio::time::sleep(Duration::from_millis(pause)).await;
+            migrator.kill()?;
+        }
+        migrator.start()?;
+        migrator.until("in sync").await?;
+        relay.cut();
+        let mut link = open(&source).await?;
+        let gone: Vec<Command> = (0..500).map(|index| Command::new("DEL").arg(format!("small:{index}"))).collect();
+        send(&mut link, &gone).await?;
+        relay.mend();
+        fail_over(&mut target).await?;
+        migrator.until("reading all again").await?;
+        writers.until_more(500).await?;
+        send(&mut link, &[Command::new("FLUSHDB")]).await?;
+        let fresh =
+            |index| Command::new("SET").arg(format!("fresh:{index}")).arg("v").arg("PX").number(5_000_000 + index);
+        send(&mut link, &(0..500u64).map(fresh).collect::<Vec<_>>()).await?;
+        writers.end().await?;
+        migrator.cut_over().await?;
+        let keys = equal(&alone(&source), &masters(&target).await?, &[0]).await.with_context(|| migrator.said())?;
+        assert!(keys >= 500, "{keys}");
+        Ok(())
+    }
+
+    /// From a cluster, whose master fails over meanwhile.
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn from_a_cluster() -> Result<()> {
+        needs!(REDIS);
+        // Its own nodes replicate; that we could is not used.
+        let mut source = cluster(3, 1)?;
+        for node in &source {
+            node.cli(&["CONFIG", "SET", "notify-keyspace-events", "AE"])?;
+        }
+        let target = cluster(3, 0)?;
+        let to = url(&target[0]);
+        let from: Vec<String> = source.iter().map(|node| node.address.to_string()).collect();
+        let mut client = Client::new(&source[0].address);
+        for index in 0..2000 {
+            let key = format!("key:{index}");
+            client.call(&key, Command::new("SET").arg(&key).arg("v")).await?;
+        }
+        let mut migrator = Migrator::new(&format!("redis-cluster://{}", from.join(",")), &to, &["--by", "scan"])?;
+        migrator.start()?;
+        migrator.until("in sync").await?;
+        fail_over(&mut source).await?;
+        let patience = Patience::new("the source is whole again");
+        for address in masters(&source).await? {
+            let mut link = Dialer::default().connect(&address).await?;
+            while !link.text(&Command::new("CLUSTER INFO")).await?.contains("cluster_state:ok") {
+                patience.or_fail()?;
+                tokio::time::sleep(Duration::from_millis(50)).await;
+            }
+        }
+        let mut client = Client::new(&source[0].address);
+        for index in 1000..3000 {
+            let key = format!("key:{index}");
+            client.call(&key, Command::new("APPEND").arg(&key).arg("w")).await?;
+        }
+        migrator.cut_over().await?;
+        let keys = equal(&masters(&source).await?, &masters(&target).await?, &[0]).await?;
+        assert_eq!(keys, 3000, "{}", migrator.said());
+        Ok(())
     }
 }

@@ -175,49 +175,6 @@ async fn there_and_back() -> Result<()> {
     Ok(())
 }
 
-/// The migrator is killed again and again while the way back is open; the side that is left is in step with the other all the same, and
-/// equal key by key when it is given up.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn killed_on_the_way_back() -> Result<()> {
-    needs!(REDIS);
-    let source = server(&["--repl-backlog-size", "64mb"])?;
-    fill(&source, size(1000, 100_000)).await?;
-    let target = cluster(3, 0)?;
-    for node in &target {
-        node.cli(&["CONFIG", "SET", "repl-backlog-size", "64mb"])?;
-    }
-    let proxy = Proxy::before(&source).await?;
-    let (writers, counters) = (Writers::start(&proxy.address, 2, false, 100), Counters::start(&proxy.address, 1));
-    let admin = proxy.admin();
-    let mut migrator = Migrator::new(&url(&source), &url(&target[0]), &[])?;
-    migrator.start()?;
-    migrator.until("in sync").await?;
-    let ran = migrator.ask(&["--cut-over", "--proxy", &admin, "--way-back"]).await?;
-    ensure!(ran.code == 0, "{ran:?}\n{}", migrator.said());
-    for round in 0..size(3, 20) {
-        // At any moment.
-        tokio::time::sleep(Duration::from_millis(100 + 250 * round)).await;
-        migrator.kill()?;
-        counters.more(100).await?;
-        migrator.start()?;
-    }
-    migrator.until("now copied back to the source").await?;
-    counters.more(100).await?;
-    let known = counters.end().await?;
-    writers.end().await?;
-    migrator.kill()?;
-    migrator.start()?;
-    migrator.until("now copied back to the source").await?;
-    let ran = migrator.ask(&["--confirm"]).await?;
-    ensure!(ran.code == 0 && ran.out.contains("confirmed"), "{ran:?}\n{}", migrator.said());
-    ensure!(migrator.end().await? == 0, "{}", migrator.said());
-    equal(&masters(&target).await?, &alone(&source), &[0]).await.with_context(|| migrator.said())?;
-    for (key, known) in known {
-        assert_eq!(source.cli(&["GET", &key])?, known.to_string(), "{key}");
-    }
-    Ok(())
-}
-
 /// Killed around the switch, the next process asks the proxy which side clients are at, and refuses to go on where nobody can say.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn killed_at_the_switch() -> Result<()> {
@@ -259,4 +216,51 @@ async fn killed_at_the_switch() -> Result<()> {
 
 fn rename(path: &Path, extension: &str) -> Result<()> {
     Ok(std::fs::rename(path, path.with_extension(extension))?)
+}
+
+mod long {
+    use super::*;
+
+    /// The migrator is killed again and again while the way back is open; the side that is left is in step with the other all the same, and
+    /// equal key by key when it is given up.
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn killed_on_the_way_back() -> Result<()> {
+        needs!(REDIS);
+        let source = server(&["--repl-backlog-size", "64mb"])?;
+        fill(&source, size(1000, 100_000)).await?;
+        let target = cluster(3, 0)?;
+        for node in &target {
+            node.cli(&["CONFIG", "SET", "repl-backlog-size", "64mb"])?;
+        }
+        let proxy = Proxy::before(&source).await?;
+        let (writers, counters) = (Writers::start(&proxy.address, 2, false, 100), Counters::start(&proxy.address, 1));
+        let admin = proxy.admin();
+        let mut migrator = Migrator::new(&url(&source), &url(&target[0]), &[])?;
+        migrator.start()?;
+        migrator.until("in sync").await?;
+        let ran = migrator.ask(&["--cut-over", "--proxy", &admin, "--way-back"]).await?;
+        ensure!(ran.code == 0, "{ran:?}\n{}", migrator.said());
+        for round in 0..size(3, 20) {
+            // At any moment.
+            tokio::time::sleep(Duration::from_millis(100 + 250 * round)).await;
+            migrator.kill()?;
+            counters.more(100).await?;
+            migrator.start()?;
+        }
+        migrator.until("now copied back to the source").await?;
+        counters.more(100).await?;
+        let known = counters.end().await?;
+        writers.end().await?;
+        migrator.kill()?;
+        migrator.start()?;
+        migrator.until("now copied back to the source").await?;
+        let ran = migrator.ask(&["--confirm"]).await?;
+        ensure!(ran.code == 0 && ran.out.contains("confirmed"), "{ran:?}\n{}", migrator.said());
+        ensure!(migrator.end().await? == 0, "{}", migrator.said());
+        equal(&masters(&target).await?, &alone(&source), &[0]).await.with_context(|| migrator.said())?;
+        for (key, known) in known {
+            assert_eq!(source.cli(&["GET", &key])?, known.to_string(), "{key}");
+        }
+        Ok(())
+    }
 }
