@@ -1,7 +1,7 @@
 //! The half of the store that users, git and the cluster planners write.
 
 use crate::secret::Pins;
-use crate::{CauseId, Digest, InstanceId, Name, Time, Workload, app, spec};
+use crate::{CauseId, Digest, InstanceId, Name, Time, Workload, spec};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -249,71 +249,6 @@ pub struct Schedule {
     pub cause: CauseId,
     /// When it was last changed: times before that are not its own.
     pub at: Time,
-}
-
-/// A deploy as wanted: `/regrow/desired/deploy/<name>`.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Deploy {
-    /// What the spec says.
-    pub spec: spec::Deploy,
-    /// Where its releases come from.
-    #[serde(default, skip_serializing_if = "app::Source::is_git")]
-    pub source: app::Source,
-    /// The deploy whose `previews` has created it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub preview_of: Option<Name>,
-    /// The last `--env-file` of an app from a Compose file, as it was typed.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub env_file: Option<String>,
-    /// The folder that its own relative paths start from, absolute.
-    pub root: String,
-    /// Its folder on each node, absolute.
-    pub folder: String,
-    /// The change that wrote it.
-    pub cause: CauseId,
-}
-
-impl Deploy {
-    /// A deploy from a folder. It may use all secrets, because the rights of each uploader are checked.
-    pub fn of_folder(folder: &str, cause: CauseId) -> Deploy {
-        let settings = serde_json::json!({
-            "git": "", "branch": "", "path": "regrow.yaml", "healthy_for": "500ms", "drift": "report", "secrets": ["*"]
-        });
-        let spec = serde_json::from_value(settings).expect("all other keys have defaults");
-        let (root, folder) = (folder.to_owned(), folder.to_owned());
-        Deploy { spec, source: app::Source::Upload, preview_of: None, env_file: None, root, folder, cause }
-    }
-
-    /// For a copy of an app, its entry in `copies`, with which the names of its secrets begin.
-    pub fn stage(&self) -> Option<&str> {
-        self.preview_of.as_ref().map(|_| spec::Previews::STAGE).or(self.spec.copy.as_ref().map(Name::as_str))
-    }
-
-    /// Whether its new releases are built, and their files shipped between the nodes instead of through the store.
-    pub fn is_built(&self) -> bool {
-        !self.source.is_git() || self.spec.build
-    }
-
-    /// The folder with a folder for each of its previews. It is beside its own, which other users may not enter.
-    pub fn previews_folder(&self) -> String {
-        format!("{}.previews", self.folder.trim_end_matches('/'))
-    }
-
-    /// The folder with a folder for each tree.
-    pub fn trees_folder(&self) -> String {
-        format!("{}/releases", self.folder)
-    }
-
-    /// Where a tree is checked out.
-    pub fn tree_folder(&self, tree: Digest) -> String {
-        format!("{}/{tree}", self.trees_folder())
-    }
-
-    /// Where a path is that services or templates write to, and that outlives commits.
-    pub fn shared(&self, path: &str) -> String {
-        format!("{}/shared/{path}", self.folder)
-    }
 }
 
 /// The etcd that Regrow runs as the cluster's store: `/regrow/desired/store-members`.

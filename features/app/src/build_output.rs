@@ -5,7 +5,7 @@
 use crate::context::Context;
 use crate::wire::BUILD_OUTPUT_BYTES_MAX;
 use regrow_api::AgentError;
-use regrow_model::app::{App, CommitId};
+use regrow_model::app::{App, ReleaseId};
 use regrow_model::key::BUILD_OUTPUT;
 use regrow_model::limits::RELEASES_KEPT;
 use regrow_model::{Name, View};
@@ -20,7 +20,7 @@ struct Stored {
 
 impl Context {
     /// Keeps the end of the output for a commit of the app's history. A failure is only logged: the release goes on.
-    pub(crate) async fn save_build_output(&self, app: &Name, commit: &CommitId, output: &str) {
+    pub(crate) async fn save_build_output(&self, app: &Name, commit: &ReleaseId, output: &str) {
         if output.is_empty() {
             return;
         }
@@ -35,7 +35,7 @@ impl Context {
     }
 
     /// `None`: no node has built this commit, or it is too old.
-    pub(crate) async fn build_output(&self, app: &Name, commit: &CommitId) -> Result<Option<String>, AgentError> {
+    pub(crate) async fn build_output(&self, app: &Name, commit: &ReleaseId) -> Result<Option<String>, AgentError> {
         self.agent.check_store()?;
         let mut found = self.agent.store.range(RangeRequest::key(key(app, commit))).await.map_err(unavailable)?;
         Ok(found.kvs.pop().map(|entry| String::from_utf8_lossy(&entry.value).into_owned()))
@@ -72,7 +72,7 @@ fn unneeded(view: &View, mut stored: Vec<Stored>) -> Vec<String> {
     stored.into_iter().map(|output| output.key).collect()
 }
 
-fn key(app: &Name, commit: &CommitId) -> String {
+fn key(app: &Name, commit: &ReleaseId) -> String {
     format!("{BUILD_OUTPUT}{app}/{}", commit.as_str())
 }
 

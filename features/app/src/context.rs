@@ -13,9 +13,9 @@ use regrow_agent::Agent;
 use regrow_api::AgentError;
 use regrow_app_planner::Request;
 use regrow_control::reconcile::{Command, Reconciler};
-use regrow_model::app::App;
+use regrow_model::app::{App, WantedApp};
 use regrow_model::database::AppDatabase;
-use regrow_model::{Name, View, desired, spec};
+use regrow_model::{Name, View, spec};
 use regrow_text::Secret;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -138,7 +138,7 @@ impl Context {
     /// Reads a secret of the settings. That happens at each use, so that a new token needs no restart.
     pub async fn secret(
         &self,
-        deploy: &desired::Deploy,
+        deploy: &WantedApp,
         key: &str,
         secret: Option<&spec::Secret>,
     ) -> Result<Option<Secret>, UnreadableSecret> {

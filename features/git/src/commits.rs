@@ -8,7 +8,7 @@ use regrow_app::decide::default_spec::Settings;
 use regrow_app::tasks::builder::{self, BuildError, CommitReader};
 use regrow_app::tasks::server_build;
 use regrow_app_planner::{Deploy, ReleaseInputs};
-use regrow_model::app::{CommitFile, CommitFiles, CommitId, CommitInfo};
+use regrow_model::app::{CommitFile, CommitFiles, CommitInfo, ReleaseId as CommitId};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ impl CommitReader for Repositories {
         commit: &CommitInfo,
         inputs: ReleaseInputs,
     ) -> Result<Build, BuildError> {
-        if deploy.wanted.spec.build {
+        if deploy.wanted.builds_commits() {
             return self.build(deploy, &commit.id, inputs).await;
         }
         let (build, files) = self.read(deploy, &commit.id, inputs).await?;
@@ -44,7 +44,7 @@ impl Repositories {
     ) -> Result<(Build, CommitFiles), BuildError> {
         inputs.cluster.as_ref().ok_or(GitError::NoCluster)?;
         let mirror = self.verified(deploy, commit).await?;
-        let (folder, _) = deploy.wanted.spec.spec_location();
+        let (folder, _) = deploy.wanted.spec_location();
         let files = mirror.files(commit, &folder).await.inspect_err(|error| repair(&mirror, deploy, error))?;
         tokio::task::spawn_blocking(move || Ok((Build::read(inputs, &files)?, files))).await?
     }
@@ -84,7 +84,7 @@ impl Repositories {
         if !mirror.has(commit).await {
             return Err(GitError::NotFetched(commit.clone()));
         }
-        if let Some(signers) = &deploy.wanted.spec.verify {
+        if let Some(signers) = deploy.wanted.git().and_then(|spec| spec.verify.as_ref()) {
             mirror.verify(commit, signers, Path::new(&deploy.wanted.root)).await?;
         }
         Ok(mirror)

@@ -7,7 +7,7 @@ use regrow_api::AgentError;
 use regrow_app::wire::{Diff, Revision};
 use regrow_app_planner::{Deploy, DeployError};
 use regrow_model::Name;
-use regrow_model::app::{CommitId, is_ref_name};
+use regrow_model::app::{ReleaseId as CommitId, is_ref_name};
 use regrow_node::clock::now;
 
 pub(crate) async fn of_revision(
@@ -24,7 +24,7 @@ pub(crate) async fn of_revision(
         return Err(order(&DeployError::FromFolder(name).into()));
     }
     // A build runs the commit's programs, which a reader must not be able to ask for.
-    if deploy.wanted.spec.build {
+    if deploy.wanted.builds_commits() {
         return Err(AgentError::Usage(format!(
             "deploy {name} builds its commits, so their changes are not known before"
         )));

@@ -18,7 +18,8 @@ use regrow_app::GitSource;
 use regrow_app::context::{Context, Task};
 use regrow_app::tasks::builder;
 use regrow_app::wire::{Diff, Revision};
-use regrow_model::{Name, desired};
+use regrow_model::app::WantedApp;
+use regrow_model::Name;
 use regrow_sys::lock;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -57,10 +58,11 @@ impl Repositories {
         lock(&self.mirrors).entry(app.clone()).or_insert_with(open).clone()
     }
 
-    async fn remote<'a>(&self, deploy: &'a desired::Deploy) -> Result<Remote<'a>, GitError> {
-        let token = self.apps.secret(deploy, "token", deploy.spec.token.as_ref()).await?;
-        let ssh_key = self.apps.secret(deploy, "ssh_key", deploy.spec.ssh_key.as_ref()).await?;
-        Ok(Remote { deploy, token, ssh_key })
+    async fn remote<'a>(&self, deploy: &'a WantedApp) -> Result<Remote<'a>, GitError> {
+        let spec = deploy.git().ok_or(GitError::FromFolder)?;
+        let token = self.apps.secret(deploy, "token", spec.token.as_ref()).await?;
+        let ssh_key = self.apps.secret(deploy, "ssh_key", spec.ssh_key.as_ref()).await?;
+        Ok(Remote { spec, root: &deploy.root, token, ssh_key })
     }
 }
 

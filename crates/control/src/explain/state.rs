@@ -6,7 +6,7 @@ use crate::backup;
 use crate::status::RegisteredStatus;
 use regrow_app_planner::Deploy;
 use regrow_backup_planner as data_backup;
-use regrow_model::app::{Source, owner};
+use regrow_model::app::owner;
 use regrow_model::desired::{Goal, NodeGoal};
 use regrow_model::observed::{EndpointState, Phase};
 use regrow_model::primary::PrimaryState;
@@ -56,12 +56,10 @@ fn deploy(deploy: Deploy<'_>, now: Time) -> State {
     let (status, wanted) = (deploy.status(now), deploy.wanted);
     let summary = format!("{}: {}", status.state.as_str(), status.position());
     let mut lines = status.notes;
-    let source = match wanted.source {
-        Source::Git if wanted.spec.build => {
-            format!("fetches and builds {} every {}", wanted.spec.git, wanted.spec.interval)
-        }
-        Source::Git => format!("fetches {} every {}", wanted.spec.git, wanted.spec.interval),
-        Source::Upload => "comes from a folder".to_owned(),
+    let source = match wanted.git() {
+        Some(git) if git.build => format!("fetches and builds {} every {}", git.git, git.interval),
+        Some(git) => format!("fetches {} every {}", git.git, git.interval),
+        None => "comes from a folder".to_owned(),
     };
     lines.push(format!("{source}; its files are in {}", wanted.folder));
     let newest = deploy.history().rev().take(5);

@@ -142,7 +142,7 @@ fn credentials<'a>(view: &'a View, worker: &'a Name) -> impl Iterator<Item = &'a
     };
     logs.flat_map(spec::LogTarget::secrets)
         .chain(groups.filter_map(move |group| Some(&login(&group.spec)?.password)))
-        .chain(deploys(view, worker).filter_map(|deploy| deploy.wanted.spec.age_key.as_ref()))
+        .chain(deploys(view, worker).filter_map(|deploy| deploy.wanted.git()?.age_key.as_ref()))
 }
 
 fn instances<'a>(view: &'a View, worker: &Name) -> BTreeSet<&'a InstanceId> {

@@ -6,15 +6,15 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// The full id of a commit: 40 or 64 hexadecimal digits. It is displayed as its first 8.
+/// The id of a release: 40 or 64 hexadecimal digits, displayed as its first 8. A release from git has the id of its commit.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "String")]
-pub struct CommitId(String);
+pub struct ReleaseId(String);
 
-/// A text that is no [`CommitId`].
+/// A text that is no [`ReleaseId`].
 #[derive(Debug, thiserror::Error)]
-#[error("{0:?} is not the id of a commit")]
-pub struct BadCommitId(String);
+#[error("{0:?} is not the id of a release or a commit")]
+pub struct BadReleaseId(String);
 
 /// Where the releases of an app come from.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -24,7 +24,7 @@ pub enum Source {
     /// The commits of a branch.
     #[default]
     Git,
-    /// The uploads of `regrow deploy`. Each is recorded as a commit.
+    /// The uploads of `regrow deploy`.
     #[serde(rename = "folder")]
     Upload,
 }
@@ -33,7 +33,7 @@ pub enum Source {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct CommitInfo {
     /// Its id.
-    pub id: CommitId,
+    pub id: ReleaseId,
     /// Its author's name.
     pub author: String,
     /// The first line of its message, without control characters.
@@ -65,7 +65,7 @@ pub struct Commit {
     pub release: Option<Digest>,
     /// For an amendment, the commit whose files it runs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub based_on: Option<CommitId>,
+    pub based_on: Option<ReleaseId>,
     /// The deploy has gone back to an earlier commit. It returns to this one only if that is named.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub abandoned: bool,
@@ -118,15 +118,15 @@ impl Source {
     }
 }
 
-impl CommitId {
+impl ReleaseId {
     /// An id for an upload. The same tree gets another one each time.
-    pub fn of_upload(tree: Digest, cause: &CauseId) -> CommitId {
-        CommitId(format!("{}{tree}", Digest::of_json(&(tree, cause))))
+    pub fn of_upload(tree: Digest, cause: &CauseId) -> ReleaseId {
+        ReleaseId(format!("{}{tree}", Digest::of_json(&(tree, cause))))
     }
 
     /// An id for an amendment.
-    pub fn of_amendment(change: &SettingsChange, cause: &CauseId) -> CommitId {
-        CommitId::of_upload(Digest::of_json(change), cause)
+    pub fn of_amendment(change: &SettingsChange, cause: &CauseId) -> ReleaseId {
+        ReleaseId::of_upload(Digest::of_json(change), cause)
     }
 
     /// All its digits.
@@ -135,15 +135,15 @@ impl CommitId {
     }
 }
 
-impl TryFrom<String> for CommitId {
-    type Error = BadCommitId;
-    fn try_from(text: String) -> Result<CommitId, BadCommitId> {
+impl TryFrom<String> for ReleaseId {
+    type Error = BadReleaseId;
+    fn try_from(text: String) -> Result<ReleaseId, BadReleaseId> {
         let is_id = matches!(text.len(), 40 | 64) && text.bytes().all(|byte| byte.is_ascii_hexdigit());
-        if is_id { Ok(CommitId(text)) } else { Err(BadCommitId(text)) }
+        if is_id { Ok(ReleaseId(text)) } else { Err(BadReleaseId(text)) }
     }
 }
 
-impl fmt::Display for CommitId {
+impl fmt::Display for ReleaseId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(&self.0[..8])
     }

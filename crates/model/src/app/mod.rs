@@ -17,10 +17,11 @@ mod settings;
 mod start_checks;
 mod state;
 mod tree;
+mod wanted;
 pub mod written;
 
 pub use build::{BuildRecord, LayerKind, PinnedPackage};
-pub use commit::{ArchivedCommit, BadCommitId, Commit, CommitId, CommitInfo, Source, Verdict};
+pub use commit::{ArchivedCommit, BadReleaseId, Commit, CommitInfo, ReleaseId, Source, Verdict};
 pub use git_url::{GitUrl, is_ref_name};
 pub use names::Prefix;
 pub use owners::Owners;
@@ -33,3 +34,4 @@ pub use settings::{AppSettings, KeptNames, SandboxChoice, SettingsChange, Variab
 pub use start_checks::{SiteRequest, StartChecks};
 pub use state::{Checkout, Current, DeployState, FileSearch, Phase, Rollout};
 pub use tree::{BuiltImage, CommitFile, CommitFiles, Encryption, LAUNCHER, Tree, TreeEntry, join};
+pub use wanted::WantedApp;

@@ -1,6 +1,6 @@
 //! The project that an app was uploaded from.
 
-use super::{AppSettings, CommitId};
+use super::{AppSettings, ReleaseId};
 use crate::{Digest, Name, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -46,9 +46,9 @@ pub struct Repository {
     /// The end of its remote's path, as `team/shop`. Hosts, protocols and credentials differ between clones.
     pub remote: Option<String>,
     /// Its first commit. A shallow clone does not know that.
-    pub root: Option<CommitId>,
+    pub root: Option<ReleaseId>,
     /// The commit that is checked out.
-    pub head: Option<CommitId>,
+    pub head: Option<ReleaseId>,
     /// The time of that commit.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub committed_at: Option<Time>,

@@ -1,6 +1,7 @@
 //! The records of an app, and the objects and files that belong to it.
 
-use super::{BuiltImage, Checkout, CommitId, DeployState, Phase, Prefix, Release, ReleaseObject, Rollout};
+use super::{BuiltImage, Checkout, DeployState, Phase, Prefix, Release, ReleaseId, ReleaseObject, Rollout};
+use crate::app::WantedApp;
 use crate::spec::Spec;
 use crate::{Digest, InstanceId, Kind, Name, Ref, Time, View, desired};
 use std::collections::BTreeSet;
@@ -17,7 +18,7 @@ pub struct App<'a> {
     /// Its name.
     pub name: &'a Name,
     /// Its settings.
-    pub wanted: &'a desired::Deploy,
+    pub wanted: &'a WantedApp,
     /// Its history, and the progress of its rollout.
     pub state: &'a DeployState,
 }
@@ -31,7 +32,7 @@ pub fn owner<'a>(view: &'a View, object: &Ref) -> Option<&'a Name> {
 pub fn stays(view: &View, spec: &Spec, name: &Name) -> bool {
     let has_previews = |parent: &Name| spec.deploy.get(parent).is_some_and(|parent| parent.previews.is_some());
     let is_implied =
-        |deploy: &desired::Deploy| !deploy.source.is_git() || deploy.preview_of.as_ref().is_some_and(has_previews);
+        |deploy: &WantedApp| !deploy.source.is_git() || deploy.preview_of.as_ref().is_some_and(has_previews);
     spec.deploy.contains_key(name) || view.deploys.get(name).is_some_and(|deploy| is_implied(deploy))
 }
 
@@ -66,11 +67,11 @@ impl<'a> App<'a> {
 
     /// The start of its objects' names.
     pub fn prefix(self) -> Prefix<'a> {
-        Prefix::new(self.name, self.wanted.spec.copy.as_ref())
+        Prefix::new(self.name, self.wanted.copy())
     }
 
     /// The commit whose files run.
-    pub fn code_commit(self) -> Option<&'a CommitId> {
+    pub fn code_commit(self) -> Option<&'a ReleaseId> {
         let current = &self.state.current.as_ref()?.commit;
         Some(self.state.commit(current).and_then(|commit| commit.based_on.as_ref()).unwrap_or(current))
     }
@@ -186,7 +187,7 @@ impl<'a> App<'a> {
     }
 
     /// As `commit 3f9a1c07`.
-    pub fn title(self, id: &CommitId) -> String {
+    pub fn title(self, id: &ReleaseId) -> String {
         format!("{} {id}", self.wanted.source.noun())
     }
 

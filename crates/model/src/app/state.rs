@@ -1,6 +1,6 @@
 //! How far a deploy is.
 
-use super::{AppSettings, Commit, CommitId, Project, SiteRequest};
+use super::{AppSettings, Commit, Project, ReleaseId, SiteRequest};
 use crate::{CauseId, Digest, Name, Ref, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 #[serde(default)]
 pub struct DeployState {
     /// The branch's newest commit at the last fetch.
-    pub head: Option<CommitId>,
+    pub head: Option<ReleaseId>,
     /// Each once, in the order in which they are applied. With the older ones, which are each an
     /// [`super::ArchivedCommit`], at most [`crate::limits::COMMITS_KEPT`].
     pub commits: Vec<Commit>,
@@ -23,22 +23,22 @@ pub struct DeployState {
     /// Why no commit is applied and no drift is reverted.
     pub paused: Option<String>,
     /// The last commit that was rolled back since `current` was deployed, and its [`super::Release::effect`].
-    pub failed: Option<(CommitId, Digest)>,
+    pub failed: Option<(ReleaseId, Digest)>,
     /// The new groups of the last rollout that failed.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub failed_groups: Vec<Name>,
     /// The commit that was refused because it would remove all groups.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub unconfirmed: Option<CommitId>,
+    pub unconfirmed: Option<ReleaseId>,
     /// The commit that may do so, because a person has retried it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub confirmed: Option<CommitId>,
+    pub confirmed: Option<ReleaseId>,
     /// The last commit that was refused because it would drop written files, with the paths that its verdict names.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub would_drop: Option<(CommitId, BTreeSet<String>)>,
+    pub would_drop: Option<(ReleaseId, BTreeSet<String>)>,
     /// The commit that may drop all written files, until it is current.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub may_drop: Option<CommitId>,
+    pub may_drop: Option<ReleaseId>,
     /// The paths whose written files a person has given up, also for later releases.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub disposable: BTreeSet<String>,
@@ -47,7 +47,7 @@ pub struct DeployState {
     pub project: Option<Project>,
     /// The last upload and its project, which replaces `project` if that upload becomes current.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub next_project: Option<(CommitId, Project)>,
+    pub next_project: Option<(ReleaseId, Project)>,
     /// The name from `regrow app rename`. Its records, objects and folders keep the first one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub renamed: Option<Name>,
@@ -78,7 +78,7 @@ pub struct DeployState {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Current {
     /// The commit.
-    pub commit: CommitId,
+    pub commit: ReleaseId,
     /// Its release.
     pub release: Digest,
 }
@@ -87,7 +87,7 @@ pub struct Current {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Rollout {
     /// The commit.
-    pub commit: CommitId,
+    pub commit: ReleaseId,
     /// Its release.
     pub release: Digest,
     /// It returns to an earlier release, whose commands do not run again.
@@ -155,7 +155,7 @@ pub struct FileSearch {
 
 impl DeployState {
     /// A commit of the history.
-    pub fn commit(&self, id: &CommitId) -> Option<&Commit> {
+    pub fn commit(&self, id: &ReleaseId) -> Option<&Commit> {
         self.commits.iter().find(|commit| commit.info.id == *id)
     }
 }

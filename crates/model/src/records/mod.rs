@@ -18,6 +18,7 @@ pub use events::Events;
 pub use indexes::{Endpoints, HasNode, InstanceTable};
 pub use unknown::Unknown;
 
+use crate::app::WantedApp;
 use crate::app::{ArchivedCommit, Checkout, DeployState, Owners, Release};
 use crate::backup::{BackupCatalog, BackupStop, ClusterBackups, RecoveryKey, Restore};
 use crate::condition::Condition;
@@ -101,8 +102,8 @@ records! {
     DesiredSchedule(name: Name) = "desired/schedule", Box<desired::Schedule>,
         schedules: BTreeMap<Name, Entry<desired::Schedule>>;
     /// A deploy as the spec has it.
-    DesiredDeploy(name: Name) = "desired/deploy", Box<desired::Deploy>,
-        deploys: BTreeMap<Name, Entry<desired::Deploy>>;
+    DesiredDeploy(name: Name) = "desired/deploy", Box<WantedApp>,
+        deploys: BTreeMap<Name, Entry<WantedApp>>;
     /// What a node is asked for.
     DesiredNode(name: Name) = "desired/node", desired::Node,
         node_goals: BTreeMap<Name, Entry<desired::Node>>;

@@ -96,7 +96,7 @@ fn neighbours<'a>(view: &'a View, name: &Name, group: &Group) -> Vec<Neighbour<'
     if app.is_none() && group.networks.is_empty() && variables.is_empty() {
         return Vec::new();
     }
-    let prefix = app.and_then(|app| Some(format!("{}-", app.wanted.spec.copy.as_ref()?))).unwrap_or_default();
+    let prefix = app.and_then(|app| Some(format!("{}-", app.wanted.copy()?))).unwrap_or_default();
     let mut all = Vec::new();
     for (other_name, other) in view.groups.iter().map(|(name, it)| (name, &it.value.spec)) {
         let is_of_own_app = app.is_some_and(|app| app.owns(&Ref::new(Kind::Group, other_name)));

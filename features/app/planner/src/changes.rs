@@ -105,7 +105,7 @@ impl Deploy<'_> {
             (Some(other), _) => Err(ReleaseError::OfOtherApp { object: object.clone(), other: other.clone() }),
             (None, _) if self.view.definition(object).is_none() => Ok(()),
             (None, Source::Upload) => Err(ReleaseError::OfCluster(object.clone())),
-            (None, Source::Git) if self.wanted.spec.adopt => Ok(()),
+            (None, Source::Git) if self.wanted.adopts() => Ok(()),
             (None, Source::Git) => Err(ReleaseError::NotAdopted(object.clone())),
         }
     }

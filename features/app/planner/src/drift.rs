@@ -15,15 +15,16 @@ const FILES_MAX: usize = 10;
 /// Reports new drift, and reverts each change when its time is over.
 pub(super) fn follow(edit: &mut Edit<'_>) {
     let Edit { deploy, now, .. } = *edit;
-    let spec = &deploy.wanted.spec;
     let known = &deploy.state.drift;
-    let reverts = spec.drift == DriftPolicy::Revert && deploy.state.paused.is_none() && !edit.is_held();
+    let is_active = deploy.state.paused.is_none() && !edit.is_held();
+    let reverting = deploy.wanted.git().filter(|git| git.drift == DriftPolicy::Revert && is_active);
+    let revert_after = reverting.map(|git| git.revert_after);
     let mut new = Vec::new();
     let mut due = Vec::new();
     edit.state.drift.clear();
     for difference in deploy.drift(now) {
         match known.get(&difference.object) {
-            Some(since) if reverts && edit.is_due(since.after(spec.revert_after.0)) => due.push(difference),
+            Some(since) if revert_after.is_some_and(|delay| edit.is_due(since.after(delay.0))) => due.push(difference),
             Some(since) => _ = edit.state.drift.insert(difference.object, *since),
             None => {
                 edit.state.drift.insert(difference.object.clone(), now);
@@ -32,7 +33,7 @@ pub(super) fn follow(edit: &mut Edit<'_>) {
         }
     }
     if !new.is_empty() {
-        let what_next = if reverts { format!(", to be reverted in {}", spec.revert_after) } else { String::new() };
+        let what_next = revert_after.map(|delay| format!(", to be reverted in {delay}")).unwrap_or_default();
         let files = if new[0].object == deploy.object() { "files of " } else { "" };
         edit.event(EventKind::Drifted, &format!("changed by hand{what_next}: {files}{}", summary(&new)));
     }

@@ -2,7 +2,7 @@
 
 use super::archive;
 use super::deploy::Deploy;
-use regrow_model::app::{Commit, CommitId, DeployState, Phase, Release, Verdict};
+use regrow_model::app::{Commit, DeployState, Phase, Release, ReleaseId, Verdict};
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
 use regrow_model::limits::{COMMITS_KEPT, RELEASES_KEPT};
@@ -49,14 +49,14 @@ impl<'a> Edit<'a> {
         self.recorded.events.push(Draft { detail, ..Draft::new(kind, self.deploy.object(), message, &self.cause) });
     }
 
-    pub(super) fn commit(&mut self, id: &CommitId) -> Option<&mut Commit> {
+    pub(super) fn commit(&mut self, id: &ReleaseId) -> Option<&mut Commit> {
         self.state.commits.iter_mut().find(|commit| commit.info.id == *id)
     }
 
-    pub(super) fn set_verdict(&mut self, id: &CommitId, verdict: Verdict, reason: &str) {
+    pub(super) fn set_verdict(&mut self, id: &ReleaseId, verdict: Verdict, reason: &str) {
         let at = self.now;
         let cause = self.cause.clone();
-        let has_forge = self.deploy.wanted.spec.status.is_some();
+        let has_forge = self.deploy.wanted.git().is_some_and(|git| git.status.is_some());
         let Some(commit) = self.commit(id) else { return };
         commit.unreported |= has_forge && commit.verdict != verdict && commit.info.amendment().is_none();
         commit.verdict = verdict;
@@ -146,7 +146,7 @@ pub(super) fn shortened(text: &str) -> String {
 /// Forgets the oldest releases and commits. A kept release keeps the newest of its commits.
 fn trim(state: &mut DeployState) {
     let mut releases = BTreeSet::new();
-    let mut needed: BTreeSet<CommitId> =
+    let mut needed: BTreeSet<ReleaseId> =
         state.current.iter().chain(&state.back).map(|kept| kept.commit.clone()).collect();
     needed.extend(state.head.clone());
     for commit in state.commits.iter_mut().rev() {

@@ -1,7 +1,7 @@
 //! Why a request about a deploy is refused.
 
 use regrow_database_planner::DatabaseError;
-use regrow_model::app::{CommitId, Verdict};
+use regrow_model::app::{ReleaseId, Verdict};
 use regrow_model::limits::{RELEASE_BYTES_MAX, RELEASES_KEPT, VARIABLES_BYTES_MAX};
 use regrow_model::{Domain, Name, Ref};
 use regrow_proxy_planner::RouteError;
@@ -24,7 +24,7 @@ pub enum DeployError {
         "cannot go back to commit {commit} ({}): it is not one of the last {RELEASES_KEPT} healthy releases; revert the change and deploy again",
         .verdict.as_str()
     )]
-    NotKept { commit: CommitId, verdict: Verdict },
+    NotKept { commit: ReleaseId, verdict: Verdict },
     #[error(
         "deploy {0} comes from git, by the section `deploy` of the cluster's spec; push a commit, or change that spec"
     )]
@@ -92,7 +92,7 @@ pub enum DeployError {
     #[error("the app's variables would have more than {} KiB together, so no program could start; put large values into files", VARIABLES_BYTES_MAX >> 10)]
     LargeVariables,
     #[error("another deploy has brought the newer commit {0} meanwhile; to replace that, run the command again")]
-    Overtaken(CommitId),
+    Overtaken(ReleaseId),
     #[error("the first release of {0} is under way; try again when it has ended")]
     FirstRelease(Name),
     #[error("too many releases of {0} are waiting; try again when they have ended")]

@@ -130,7 +130,7 @@ pub(super) fn watch_time(deploy: Deploy<'_>, release: &Release) -> Duration {
     };
     let unchecked =
         (is_narrowed || !deploy.wanted.source.is_git() && touched.iter().any(is_unchecked)).then_some(UNCHECKED_WATCH);
-    times.chain(unchecked).fold(deploy.wanted.spec.healthy_for.0, Duration::max).min(deploy.wanted.spec.timeout.0)
+    times.chain(unchecked).fold(deploy.wanted.healthy_for(), Duration::max).min(deploy.wanted.timeout())
 }
 
 /// Why a group has gone back by itself from the version that the newest release gave it. The other groups must follow.

@@ -3,7 +3,7 @@
 use super::deploy::Deploy;
 use super::edit::Edit;
 use crate::DeployError;
-use regrow_model::app::{Commit, CommitId, CommitInfo, Current, DeployState, Verdict};
+use regrow_model::app::{Commit, CommitInfo, Current, DeployState, ReleaseId, Verdict};
 use regrow_model::limits::COMMITS_QUEUED_MAX;
 
 /// Fewest digits that name a commit, as in git.
@@ -19,12 +19,12 @@ pub struct Fetched {
 }
 
 /// The commit whose release the leader should build now.
-pub fn next_to_build(state: &DeployState) -> Option<&CommitId> {
+pub fn next_to_build(state: &DeployState) -> Option<&ReleaseId> {
     let is_free = state.rollout.is_none() && state.back.is_none() && state.paused.is_none();
     queued(state).next().filter(|_| is_free)
 }
 
-pub(super) fn queued(state: &DeployState) -> impl DoubleEndedIterator<Item = &CommitId> {
+pub(super) fn queued(state: &DeployState) -> impl DoubleEndedIterator<Item = &ReleaseId> {
     state.commits.iter().filter(|commit| commit.verdict == Verdict::Queued).map(|commit| &commit.info.id)
 }
 
@@ -64,7 +64,7 @@ pub(super) fn queue(edit: &mut Edit<'_>, info: &CommitInfo) {
         release: known.and_then(|known| known.release),
         based_on: None,
         abandoned: false,
-        unreported: edit.deploy.wanted.spec.status.is_some() && info.amendment().is_none(),
+        unreported: edit.deploy.wanted.git().is_some_and(|git| git.status.is_some()) && info.amendment().is_none(),
     };
     edit.state.commits.retain(|commit| commit.info.id != info.id);
     edit.state.commits.push(commit);

@@ -4,9 +4,9 @@ use super::deploy::Deploy;
 use crate::DeployError;
 use regrow_database_planner as database;
 use regrow_model::app::{
-    App, AppSettings, KeptNames, Privilege, Privileges, SandboxChoice, SettingsChange, Variables, owner,
+    App, AppSettings, KeptNames, Privilege, Privileges, SandboxChoice, SettingsChange, Variables, WantedApp, owner,
 };
-use regrow_model::{Domain, Kind, Name, View, desired, format, spec};
+use regrow_model::{Domain, Kind, Name, View, format, spec};
 use regrow_scheduler::data;
 use std::collections::BTreeSet;
 
@@ -18,7 +18,7 @@ pub struct ReleaseInputs {
     /// The name of the app's records.
     pub app: Name,
     /// Its source and folder.
-    pub wanted: desired::Deploy,
+    pub wanted: WantedApp,
     /// The settings of the release.
     pub settings: AppSettings,
     /// The app's name below `proxy.apps_domain`.
@@ -89,7 +89,7 @@ impl Deploy<'_> {
         {
             inputs.settings.kept_names = removed.settings.kept_names.clone();
         }
-        if self.wanted.spec.adopt {
+        if self.wanted.adopts() {
             keep_names_applied_by_hand(self, &mut inputs.settings.kept_names);
         }
         database::inherit(*self, &mut inputs.settings.databases)?;

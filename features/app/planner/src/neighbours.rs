@@ -17,7 +17,7 @@ impl Deploy<'_> {
     /// Refuses a copy whose prefix leads to the secrets of another stage, as `--as shop` does beside the app `shop`.
     pub(super) fn check_secrets_of_copy(self, release: &Release) -> Result<(), DeployError> {
         let Some(stage) = self.wanted.stage() else { return Ok(()) };
-        let named_in_full = self.wanted.spec.environment_secrets().collect();
+        let named_in_full = self.wanted.environment_secrets().collect();
         self.check_secrets(&(&secrets_of(release) - &named_in_full), stage)
     }
 

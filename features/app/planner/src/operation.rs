@@ -113,12 +113,12 @@ fn rename(edit: &mut Edit<'_>, new: &Name) -> Result<(), DeployError> {
     if deploy.wanted.source == Source::Git {
         return Err(DeployError::FromGit(deploy.name.clone()));
     }
-    if deploy.wanted.spec.copy.is_some() {
+    if deploy.wanted.copy().is_some() {
         return Err(DeployError::RenamesCopy(deploy.shown_name().clone()));
     }
     set_name(edit, new)?;
     for other in Deploy::all(deploy.view).filter(|other| other.wanted.source == Source::Upload) {
-        let Some(copy) = &other.wanted.spec.copy else { continue };
+        let Some(copy) = other.wanted.copy() else { continue };
         if other.shown_name().as_str() == format!("{copy}-{}", deploy.shown_name()) {
             let name = Name::new(&format!("{copy}-{new}")).map_err(|_| DeployError::LongName(copy.clone()))?;
             let mut of_copy = Edit::new(other, edit.cause.clone(), edit.now);

@@ -5,13 +5,13 @@
 use super::deploy::Deploy;
 use super::edit::Edit;
 use super::settings;
-use regrow_model::app::App;
-use regrow_model::app::CommitId;
+use regrow_model::app::ReleaseId;
 use regrow_model::app::owner;
+use regrow_model::app::{App, WantedApp};
 use regrow_model::event::EventKind;
 use regrow_model::key::{Change, Record};
 use regrow_model::spec::Previews;
-use regrow_model::{Digest, Kind, Name, Ref, View, desired, spec};
+use regrow_model::{Digest, Kind, Name, Ref, View, spec};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Longest name of a preview. The names of its objects follow it.
@@ -28,28 +28,29 @@ pub fn is_of_preview(view: &View, object: &Ref) -> bool {
         Kind::Deploy => *preview.name == object.name,
         Kind::Group | Kind::Service | Kind::Route | Kind::Template | Kind::Job | Kind::Schedule => {
             let is_removed = || view.definition(object).is_none() && owner(view, object).is_none();
-            preview.wanted.spec.copy.as_ref().is_some_and(has_prefix) && (preview.owns(object) || is_removed())
+            preview.wanted.copy().is_some_and(has_prefix) && (preview.owns(object) || is_removed())
         }
         _ => false,
     })
 }
 
 /// Creates, updates and removes the previews of a deploy. `heads`: all branches that match.
-pub(super) fn follow(edit: &mut Edit<'_>, heads: &BTreeMap<String, CommitId>) {
+pub(super) fn follow(edit: &mut Edit<'_>, heads: &BTreeMap<String, ReleaseId>) {
     let parent = edit.deploy;
-    let Some(rules) = parent.wanted.spec.previews.as_ref() else { return };
+    let Some(git) = parent.wanted.git() else { return };
+    let Some(rules) = &git.previews else { return };
     if parent.state.paused.is_some() || parent.is_held(edit.now) {
         return;
     }
     let mut new = heads.clone();
     let mut count = 0;
-    if parent.wanted.spec.tag.is_none() {
-        new.remove(&parent.wanted.spec.branch);
+    if git.tag.is_none() {
+        new.remove(&git.branch);
     }
     for preview in Deploy::all(parent.view).filter(|deploy| deploy.wanted.preview_of.as_ref() == Some(parent.name)) {
-        match new.remove(&preview.wanted.spec.branch) {
+        match preview.wanted.git().and_then(|own| new.remove(&own.branch)) {
             Some(head) => {
-                update(edit, rules, preview, &head);
+                update(edit, git, preview, &head);
                 count += 1;
             }
             None => edit.add(settings::remove_with_objects(preview, &edit.cause)),
@@ -66,7 +67,7 @@ pub(super) fn follow(edit: &mut Edit<'_>, heads: &BTreeMap<String, CommitId>) {
             left_out += 1;
             continue;
         };
-        let wanted = record(edit, rules, branch, &copy);
+        let wanted = record(edit, settings_of(git, branch, &copy), &copy);
         edit.event(EventKind::DeployAsked, &format!("the branch {branch} gets the preview deploy/{name}"));
         edit.recorded.changes.push(Change::Put(Record::DesiredDeploy(name.clone(), Box::new(wanted))));
         edit.recorded.changes.push(Change::Put(Record::Deploy(name.clone(), Box::default())));
@@ -77,39 +78,46 @@ pub(super) fn follow(edit: &mut Edit<'_>, heads: &BTreeMap<String, CommitId>) {
 }
 
 /// Passes on the parent's new settings, and the news of a push.
-fn update(edit: &mut Edit<'_>, rules: &Previews, preview: Deploy<'_>, head: &CommitId) {
-    let App { name, wanted: old, state, .. } = *preview;
-    let Some(copy) = &old.spec.copy else { return };
-    let new = desired::Deploy { folder: old.folder.clone(), ..record(edit, rules, &old.spec.branch, copy) };
+fn update(edit: &mut Edit<'_>, of_parent: &spec::Deploy, preview: Deploy<'_>, head: &ReleaseId) {
+    let App { name, wanted, state, .. } = *preview;
+    let Some((old, copy)) = wanted.git().zip(wanted.copy()) else { return };
+    let new = settings_of(of_parent, &old.branch, copy);
     let mut own = Edit::new(preview, edit.cause.clone(), edit.now);
-    if (&new.spec, &new.root) != (&old.spec, &old.root) {
-        edit.add(settings::changed(own, &new.spec));
-        edit.recorded.changes.push(Change::Put(Record::DesiredDeploy(name.clone(), Box::new(new))));
+    if new != *old || edit.deploy.wanted.root != wanted.root {
+        edit.add(settings::changed(own, &new));
+        let mut record = record(edit, new, copy);
+        record.folder.clone_from(&wanted.folder);
+        edit.recorded.changes.push(Change::Put(Record::DesiredDeploy(name.clone(), Box::new(record))));
     } else if state.head.as_ref() != Some(head) && state.fetches_done >= state.fetches_asked {
         own.state.fetches_asked += 1;
         edit.add(own.finish());
     }
 }
 
-fn record(edit: &Edit<'_>, rules: &Previews, branch: &str, copy: &Name) -> desired::Deploy {
+fn record(edit: &Edit<'_>, settings: spec::Deploy, copy: &Name) -> WantedApp {
     let parent = edit.deploy.wanted;
-    let spec = spec::Deploy {
+    let folder = format!("{}/{copy}", parent.previews_folder());
+    let mut preview = WantedApp::of_git(settings, &parent.root, &folder, edit.cause.clone());
+    preview.preview_of = Some(edit.deploy.name.clone());
+    preview
+}
+
+fn settings_of(parent: &spec::Deploy, branch: &str, copy: &Name) -> spec::Deploy {
+    let zone = parent.previews.as_ref().and_then(|previews| previews.domain.as_ref());
+    spec::Deploy {
         branch: branch.to_owned(),
         tag: None,
         previews: None,
         copy: Some(copy.clone()),
-        domain: rules.domain.iter().filter_map(|zone| format!("{copy}.{zone}").parse().ok()).collect(),
+        domain: zone.iter().filter_map(|zone| format!("{copy}.{zone}").parse().ok()).collect(),
         environment: BTreeMap::new(),
         folder: None,
         adopt: false,
         secrets: vec![Previews::secrets()],
         age_key: None,
         webhook: None,
-        ..parent.spec.clone()
-    };
-    let preview_of = Some(edit.deploy.name.clone());
-    let folder = format!("{}/{copy}", parent.previews_folder());
-    desired::Deploy { spec, preview_of, folder, cause: edit.cause.clone(), ..parent.clone() }
+        ..parent.clone()
+    }
 }
 
 /// The names that the preview of a branch can have, the best first. Each is a label of a domain.

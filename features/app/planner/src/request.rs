@@ -7,7 +7,7 @@ use super::history::{self, Fetched, next_to_build};
 use super::{nodes, previews, rollout, upload, written};
 use crate::DeployError;
 use regrow_model::app::App;
-use regrow_model::app::{Checkout, CommitId, Release, SiteRequest, Source, Verdict};
+use regrow_model::app::{Checkout, Release, ReleaseId, SiteRequest, Source, Verdict};
 use regrow_model::event::EventKind;
 use regrow_model::key::{Change, Record};
 use regrow_model::{CauseId, Digest, Name, Recorded, Time, View};
@@ -42,7 +42,7 @@ pub enum Request {
         /// The cause of the settings that it used.
         settings: CauseId,
         /// The head that it compared with.
-        after: Option<CommitId>,
+        after: Option<ReleaseId>,
         /// `fetches_asked` when it began.
         asked: u64,
         /// The new commits, or why it failed.
@@ -53,7 +53,7 @@ pub enum Request {
         /// The cause of the settings that it used.
         settings: CauseId,
         /// The newest commit of each.
-        heads: BTreeMap<String, CommitId>,
+        heads: BTreeMap<String, ReleaseId>,
     },
     /// The leader has read a commit, and its files are in the store.
     Built {
@@ -62,7 +62,7 @@ pub enum Request {
         /// The release that was current.
         base: Option<Digest>,
         /// The commit.
-        commit: CommitId,
+        commit: ReleaseId,
         /// Its release, or why it is refused.
         result: Result<Box<Release>, Reason>,
         /// See [`regrow_model::app::Rollout::requests`].
@@ -71,7 +71,7 @@ pub enum Request {
     /// The leader has sent verdicts to the forge.
     Reported {
         /// Those that need not be sent again.
-        done: Vec<(CommitId, Verdict)>,
+        done: Vec<(ReleaseId, Verdict)>,
         /// Why another one failed.
         error: Option<String>,
     },
@@ -181,7 +181,8 @@ fn back(edit: &mut Edit<'_>, digits: Option<&str>) -> Result<(), DeployError> {
 fn retry(edit: &mut Edit<'_>) -> Result<(), DeployError> {
     let deploy = edit.deploy;
     // A new build of the commit replaces files that no node has any more.
-    let needs_build = deploy.wanted.spec.build && deploy.current().trees().any(|tree| nodes::have_lost(deploy, tree));
+    let needs_build =
+        deploy.wanted.builds_commits() && deploy.current().trees().any(|tree| nodes::have_lost(deploy, tree));
     let rebuilt = deploy.state.head.as_ref().filter(|_| needs_build).and_then(|head| deploy.state.commit(head));
     let head = deploy.failed_head().or(rebuilt).ok_or_else(|| DeployError::NotFailed(deploy.name.clone()))?;
     edit.state.failed = None;

@@ -6,7 +6,7 @@ use super::edit::Edit;
 use super::health::{self, Health};
 use super::{changes, commands, sizes, written};
 use regrow_model::app::{
-    App, Checkout, CommitId, Current, Phase, Release, ReleaseObject, Rollout, SiteRequest, Verdict,
+    App, Checkout, Current, Phase, Release, ReleaseId, ReleaseObject, Rollout, SiteRequest, Verdict,
 };
 use regrow_model::duration::Span;
 use regrow_model::event::EventKind;
@@ -25,7 +25,12 @@ const NAMED_MAX: usize = 4;
 const ROLLBACK_WAIT_MAX: Duration = Duration::from_secs(120);
 
 /// Takes the release of the next commit.
-pub(super) fn built(edit: &mut Edit<'_>, commit: &CommitId, release: &Release, requests: &BTreeMap<Name, SiteRequest>) {
+pub(super) fn built(
+    edit: &mut Edit<'_>,
+    commit: &ReleaseId,
+    release: &Release,
+    requests: &BTreeMap<Name, SiteRequest>,
+) {
     let Edit { deploy, .. } = *edit;
     if let Some(amendment) = edit.commit(commit).filter(|known| known.info.amendment().is_some()) {
         amendment.based_on = deploy.code_commit().cloned();
@@ -75,7 +80,7 @@ pub(super) fn start_return(edit: &mut Edit<'_>, earlier: &Current) {
     reset_checkouts(edit, deploy.release(earlier.release));
 }
 
-fn start(edit: &mut Edit<'_>, commit: &CommitId, release: Digest, requests: BTreeMap<Name, SiteRequest>) {
+fn start(edit: &mut Edit<'_>, commit: &ReleaseId, release: Digest, requests: BTreeMap<Name, SiteRequest>) {
     let since = Some(edit.now);
     let cause = edit.cause.clone();
     let is_return = edit.state.back.take().is_some();
@@ -107,7 +112,7 @@ pub(super) fn advance(edit: &mut Edit<'_>, rollout: &Rollout) {
     let since = (!edit.is_held()).then(|| rollout.since.unwrap_or(now));
     edit.state.rollout = Some(Rollout { since, ..rollout.clone() });
     let Some(since) = since else { return };
-    let timeout = Span(deploy.wanted.spec.timeout.0.saturating_add(canary_time(rollout, release)));
+    let timeout = Span(deploy.wanted.timeout().saturating_add(canary_time(rollout, release)));
     // A deploy from a folder has no setting for it, and a migration can take hours.
     let is_unlimited = !deploy.wanted.source.is_git()
         && matches!(rollout.phase, Phase::Releasing { .. })
@@ -278,7 +283,7 @@ fn succeed(edit: &mut Edit<'_>, Rollout { commit, release, .. }: &Rollout) {
     make_current(edit, commit, *release);
 }
 
-fn make_current(edit: &mut Edit<'_>, commit: &CommitId, release: Digest) {
+fn make_current(edit: &mut Edit<'_>, commit: &ReleaseId, release: Digest) {
     edit.state.current = Some(Current { commit: commit.clone(), release });
     edit.state.failed = None;
     edit.state.first_settings = None;

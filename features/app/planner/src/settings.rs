@@ -4,11 +4,11 @@ use super::deploy::Deploy;
 use super::edit::Edit;
 use super::history;
 use crate::DeployError;
-use regrow_model::app::owner;
 use regrow_model::app::stays;
-use regrow_model::app::{Source, Verdict};
+use regrow_model::app::Verdict;
+use regrow_model::app::{WantedApp, owner};
 use regrow_model::key::{Change, Record};
-use regrow_model::{CauseId, Key, Kind, Name, Recorded, Ref, Time, View, desired, spec};
+use regrow_model::{CauseId, Key, Kind, Name, Recorded, Ref, Time, View, spec};
 use regrow_plan::{Applied, Difference, Resolved};
 use regrow_render::absolute;
 
@@ -39,21 +39,13 @@ pub fn apply(view: &View, resolved: &Resolved, cause: &CauseId, now: Time, appli
     for (name, spec) in &resolved.spec.deploy {
         let old = Deploy::of(view, name).ok();
         let root = resolved.root.clone();
-        if old.is_some_and(|old| old.wanted.spec == *spec && old.wanted.root == root) {
+        if old.is_some_and(|old| old.wanted.git() == Some(spec) && old.wanted.root == root) {
             continue;
         }
-        let difference = Difference::between(Ref::new(Kind::Deploy, name), old.map(|old| &old.wanted.spec), spec);
+        let difference = Difference::between(Ref::new(Kind::Deploy, name), old.and_then(|old| old.wanted.git()), spec);
         let difference = difference.with("folder of the spec", old.map(|old| old.wanted.root.as_str()), &root);
         let folder = folder(view, &root, name, spec);
-        let record = desired::Deploy {
-            spec: spec.clone(),
-            source: Source::Git,
-            preview_of: None,
-            env_file: None,
-            root,
-            folder,
-            cause: cause.clone(),
-        };
+        let record = WantedApp::of_git(spec.clone(), &root, &folder, cause.clone());
         applied.put(difference, Record::DesiredDeploy(name.clone(), Box::new(record)));
         applied.recorded.changes.extend(match old {
             Some(old) => changed(Edit::new(old, cause.clone(), now), spec).changes,
@@ -88,7 +80,7 @@ fn remove(deploy: Deploy<'_>, cause: &CauseId, applied: &mut Applied) {
 
 /// New settings are used at once. With other files or variables, or after a refusal, the deploy starts again at the head.
 pub(super) fn changed(mut edit: Edit<'_>, new: &spec::Deploy) -> Recorded {
-    let old = &edit.deploy.wanted.spec;
+    let old = edit.deploy.wanted.git().unwrap_or(new);
     let is_other_source = (&old.git, &old.branch, &old.tag, &old.path, old.build)
         != (&new.git, &new.branch, &new.tag, &new.path, new.build);
     edit.state.fetches_asked += 1;
@@ -105,7 +97,7 @@ pub(super) fn changed(mut edit: Edit<'_>, new: &spec::Deploy) -> Recorded {
 
 /// The folder stays where it is when the same spec is applied from another place.
 fn folder(view: &View, root: &str, name: &Name, spec: &spec::Deploy) -> String {
-    match view.deploys.get(name).filter(|old| old.spec.folder == spec.folder) {
+    match view.deploys.get(name).filter(|old| old.git().is_some_and(|git| git.folder == spec.folder)) {
         Some(old) => old.folder.clone(),
         None => absolute(root, spec.folder.as_ref().unwrap_or(&format!("deploy/{name}"))),
     }

@@ -51,7 +51,7 @@ impl<'a> Deploy<'a> {
     }
 
     fn is_app_or_copy_of(self, app: &Name) -> bool {
-        let Some(copy) = &self.wanted.spec.copy else { return self.names().contains(&app) };
+        let Some(copy) = self.wanted.copy() else { return self.names().contains(&app) };
         let original = Deploy::all(self.view).map(Deploy::names).find(|names| names.contains(&app));
         let names_of_copy = original.unwrap_or([app, app]).map(|name| format!("{copy}-{name}"));
         self.names().iter().any(|own| *own == app || names_of_copy.contains(&own.to_string()))

@@ -7,7 +7,7 @@ use super::{history, variables};
 use regrow_database_planner::{DatabaseInstallation, DatabaseStatus};
 use regrow_model::app::App;
 use regrow_model::app::{
-    Commit, CommitId, Fingerprint, Phase, Prefix, Project, Rollout, SandboxChoice, Source, Verdict,
+    Commit, Fingerprint, Phase, Prefix, Project, ReleaseId, Rollout, SandboxChoice, Source, Verdict,
 };
 use regrow_model::database::archive_group;
 use regrow_model::{Domain, InstanceId, Kind, Name, Ref, Revision, Time, format};
@@ -34,7 +34,7 @@ pub struct DeployStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub preview_of: Option<Name>,
     /// The last commit that became healthy.
-    pub commit: Option<CommitId>,
+    pub commit: Option<ReleaseId>,
     /// One word for the whole.
     pub state: Progress,
     /// What it does or what is wrong, a line each, the most important first.
@@ -78,7 +78,7 @@ pub struct DeployDetails {
     pub fingerprint: Option<Fingerprint>,
     /// The entry of the history that runs. For an app from git, `commit` has the files of that entry.
     #[serde(default)]
-    pub release: Option<CommitId>,
+    pub release: Option<ReleaseId>,
     /// The progress of `rollout`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub step: Option<Step>,
@@ -106,10 +106,10 @@ pub struct DeployDetails {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub build: bool,
     /// The newest commit of its branch.
-    pub head: Option<CommitId>,
+    pub head: Option<ReleaseId>,
     /// The commit that is being rolled out or back.
     #[serde(default)]
-    pub rollout: Option<CommitId>,
+    pub rollout: Option<ReleaseId>,
     /// A fetch was asked for and has not ended.
     pub fetching: bool,
     /// What belongs to it.
@@ -195,7 +195,7 @@ impl<'a> Deploy<'a> {
             Source::Upload => self.state.current.as_ref().map(|current| current.commit.clone()),
         };
         let name = self.name.clone();
-        let branch = self.wanted.spec.tag.as_ref().unwrap_or(&self.wanted.spec.branch).clone();
+        let branch = self.wanted.git().map(|git| git.tag.as_ref().unwrap_or(&git.branch).clone()).unwrap_or_default();
         DeployStatus {
             name,
             renamed: self.state.renamed.clone(),
@@ -215,7 +215,7 @@ impl<'a> Deploy<'a> {
             status: self.status(now),
             revision: self.view.revision,
             sandbox: self.settings().sandbox,
-            copy: self.wanted.spec.copy.clone(),
+            copy: self.wanted.copy().cloned(),
             fingerprint: self.state.project.as_ref().map(Project::fingerprint),
             release: self.state.current.as_ref().map(|current| current.commit.clone()),
             step: self.step(),
@@ -225,8 +225,8 @@ impl<'a> Deploy<'a> {
             managed_databases: DatabaseStatus::of_app(*self),
             installation: self.installation(),
             domains: self.applied().routes().flat_map(|(_, route)| route.domain.clone()).collect(),
-            git: self.wanted.spec.git.clone(),
-            build: self.wanted.spec.build,
+            git: self.wanted.git().map(|git| git.git.clone()).unwrap_or_default(),
+            build: self.wanted.builds_commits(),
             head: self.state.head.clone(),
             rollout: self.state.rollout.as_ref().map(|rollout| rollout.commit.clone()),
             fetching: self.state.fetches_asked > self.state.fetches_done,
@@ -301,7 +301,7 @@ impl<'a> Deploy<'a> {
         let mut notes = Vec::from_iter(state.rollout.as_ref().map(|rollout| self.activity(rollout, now)));
         match (history::next_to_build(state), format::require_current(self.view)) {
             (Some(_), Err(_)) => notes.push("it waits for the end of the upgrade; see `regrow doctor`".to_owned()),
-            (Some(id), Ok(())) if self.wanted.spec.build => notes.push(format!("building {id}")),
+            (Some(id), Ok(())) if self.wanted.builds_commits() => notes.push(format!("building {id}")),
             _ => {}
         }
         if let Some(DatabaseInstallation { group, step }) = self.installation() {
@@ -340,7 +340,7 @@ impl<'a> Deploy<'a> {
                 .without_preview
                 .map(|count| format!("matching branches without a preview: {count}; see `previews.max`")),
         );
-        let domain = self.wanted.spec.domain.first().map(|domain| format!(" at {domain}")).unwrap_or_default();
+        let domain = self.wanted.domain().first().map(|domain| format!(" at {domain}")).unwrap_or_default();
         notes.extend(self.wanted.preview_of.iter().map(|parent| format!("a preview of deploy/{parent}{domain}")));
         notes.extend(state.renamed.iter().map(|new| format!("the app is now called {new}")));
         notes.iter().filter_map(|note| note.lines().next()).map(str::to_owned).collect()

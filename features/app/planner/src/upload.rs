@@ -5,11 +5,11 @@ use super::edit::Edit;
 use super::history::{self, Fetched};
 use super::settings;
 use crate::DeployError;
-use regrow_model::app::{App, CommitId, CommitInfo, DeployState, Project, Source};
+use regrow_model::app::{App, CommitInfo, DeployState, Project, ReleaseId, Source, WantedApp};
 use regrow_model::event::EventKind;
 use regrow_model::key::{Change, Record};
 use regrow_model::secret::SealedValue;
-use regrow_model::{CauseId, Domain, Name, Recorded, Time, View, desired};
+use regrow_model::{CauseId, Domain, Name, Recorded, Time, View};
 use regrow_scheduler::{data, secret};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -51,14 +51,16 @@ impl UploadSettings {
         *self == UploadSettings::default()
     }
 
-    fn applied_to(&self, old: &desired::Deploy, cause: &CauseId) -> desired::Deploy {
-        let mut spec = old.spec.clone();
-        spec.copy.clone_from(&self.copy);
-        if self.copy.is_some() && !self.domain.is_empty() {
-            spec.domain.clone_from(&self.domain);
+    fn applied_to(&self, old: &WantedApp, cause: &CauseId) -> WantedApp {
+        let mut new = old.clone();
+        if let Some(copy) = &self.copy {
+            new.set_copy(copy, &self.domain);
         }
-        let new = desired::Deploy { spec, env_file: self.env_file.clone().or(old.env_file.clone()), ..old.clone() };
-        if new == *old { new } else { desired::Deploy { cause: cause.clone(), ..new } }
+        new.env_file = self.env_file.clone().or(new.env_file);
+        if new != *old {
+            new.cause = cause.clone();
+        }
+        new
     }
 }
 
@@ -74,7 +76,7 @@ impl Deploy<'_> {
         cause: &CauseId,
         work: impl FnOnce(Deploy<'_>) -> T,
     ) -> Result<T, DeployError> {
-        let wanted = &desired::Deploy::of_folder(folder, cause.clone());
+        let wanted = &WantedApp::of_folder(folder, cause.clone());
         let state = &DeployState::default();
         let deploy = Deploy::of(view, name).unwrap_or(Deploy(App { view, name, wanted, state }));
         match (deploy.wanted.source, &deploy.state.paused) {
@@ -82,7 +84,7 @@ impl Deploy<'_> {
                 Err(DeployError::NameTaken(name.clone()))
             }
             (Source::Git, _) => Err(DeployError::FromGit(name.clone())),
-            _ if view.deploys.contains_key(name) && deploy.wanted.spec.copy != settings.copy => {
+            _ if view.deploys.contains_key(name) && deploy.wanted.copy() != settings.copy.as_ref() => {
                 Err(DeployError::OtherApp(name.clone()))
             }
             (Source::Upload, Some(why)) => Err(DeployError::Paused { deploy: name.clone(), why: why.clone() }),
@@ -130,7 +132,7 @@ impl Upload {
     }
 
     /// The later commit that another upload has brought since this one began. Its build was only quicker.
-    fn overtaken_by<'a>(&self, deploy: Deploy<'a>) -> Option<&'a CommitId> {
+    fn overtaken_by<'a>(&self, deploy: Deploy<'a>) -> Option<&'a ReleaseId> {
         let state = deploy.state;
         let (upload, project) = match &state.next_project {
             Some((upload, project)) => (upload, project),

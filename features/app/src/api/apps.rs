@@ -210,8 +210,7 @@ pub fn running(view: &View, app: &Name, this_node: Name) -> AppDetails {
     let app = deploy.map(|deploy| deploy.name).or(removed.map(|removed| &removed.name)).unwrap_or(app);
     let is_own = |kind, name: &Name| owner(view, &Ref::new(kind, name)) == Some(app);
     let mut found = AppDetails { id: Some(app.clone()), format: format::CURRENT, ..AppDetails::default() };
-    let prefix =
-        view.deploys.get(app).and_then(|wanted| Some(format!("{}-", wanted.spec.copy.as_ref()?))).unwrap_or_default();
+    let prefix = view.deploys.get(app).and_then(|wanted| Some(format!("{}-", wanted.copy()?))).unwrap_or_default();
     let in_spec = |name: &Name| name.as_str().trim_prefix(&prefix).to_owned();
     let mut groups: Vec<_> = view.groups.iter().filter(|(name, _)| is_own(Kind::Group, name)).collect();
     groups.sort_by_key(|(_, group)| !group.spec.has_data());
@@ -263,7 +262,7 @@ pub fn running(view: &View, app: &Name, this_node: Name) -> AppDetails {
             }
         }
         found.settings.has_database_url =
-            found.variables.contains(DATABASE_URL) || deploy.wanted.spec.environment.contains_key(DATABASE_URL);
+            found.variables.contains(DATABASE_URL) || deploy.wanted.environment().contains_key(DATABASE_URL);
         found.engines = stored.databases.values().map(|database| database.engine()).collect();
         found.settings.has_database_url |= found.engines.contains(&Engine::Postgres);
         let volumes = groups.iter().flat_map(|(_, group)| &group.spec.volumes).filter(|volume| !volume.is_path());
@@ -280,7 +279,7 @@ fn origin(deploy: Deploy<'_>) -> Origin {
     Origin {
         project: deploy.state.project.clone(),
         subjects: healthy.take(RELEASES_KEPT).map(|commit| commit.info.subject.clone()).collect(),
-        copy: deploy.wanted.spec.copy.clone(),
+        copy: deploy.wanted.copy().cloned(),
         is_removed: false,
     }
 }

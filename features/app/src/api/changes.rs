@@ -16,7 +16,7 @@ use regrow_api::wire::Refusal;
 use regrow_app_planner::{Deploy, Operation};
 use regrow_control::reconcile::Command;
 use regrow_model::Name;
-use regrow_model::app::{CommitId, CommitInfo, SettingsChange};
+use regrow_model::app::{CommitInfo, ReleaseId, SettingsChange};
 use regrow_model::database::DatabaseChange;
 use regrow_node::clock::now;
 
@@ -49,7 +49,7 @@ pub(super) async fn amend(
     let asked: NewChange = body.read()?;
     let author = author(&asked.author, &caller);
     let Amendment { change, values, plan } = check(&backend, &caller, &app, asked).await?;
-    let id = CommitId::of_amendment(&change, &new_cause());
+    let id = ReleaseId::of_amendment(&change, &new_cause());
     let subject = one_line(&subject_of(&change));
     let info = CommitInfo { id: id.clone(), author, subject, upload: None, change: Some(Box::new(change)) };
     let operation = Operation::Amend(info, values.seal().await?);

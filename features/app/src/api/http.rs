@@ -18,7 +18,7 @@ use regrow_api::wire::Refusal;
 use regrow_app_planner::{DeployDetails, DeployError, Request};
 use regrow_control::reconcile::Command;
 use regrow_model::Name;
-use regrow_model::app::CommitId;
+use regrow_model::app::ReleaseId;
 use regrow_scheduler::canary;
 use std::sync::Arc;
 
@@ -131,7 +131,7 @@ async fn checked_target(
     caller: &RequestContext,
     app: &Name,
     revision: Option<String>,
-) -> Result<CommitId, Refusal> {
+) -> Result<ReleaseId, Refusal> {
     let deployer = Deployer::of(&backend.agent, caller, app).await?;
     let checked = backend.deploys.inspect(app.clone(), move |deploy| {
         let target = deploy.back_to(revision.as_deref())?;

@@ -17,7 +17,7 @@ use regrow_api::openapi::JsonBody;
 use regrow_api::wire::Refusal;
 use regrow_app_planner::{Deploy, DeployError, ReleaseError, ReleaseInputs, Upload, groups_without, variables};
 use regrow_control::reconcile::{Answer, Command};
-use regrow_model::app::{CommitId, CommitInfo, Release, SettingsChange};
+use regrow_model::app::{CommitInfo, Release, ReleaseId, SettingsChange};
 use regrow_model::database::DatabaseChange;
 use regrow_model::{CauseId, Name, format};
 use regrow_node::clock::now;
@@ -67,7 +67,7 @@ pub(super) async fn plan(
     let (change, values) = request.change().await?;
     let plan = request.plan(change, &values).await?;
     let variables = plan.as_ref().map(|plan| plan.variables.clone()).unwrap_or_default();
-    let id = CommitId::of_upload(request.release.tree, &new_cause());
+    let id = ReleaseId::of_upload(request.release.tree, &new_cause());
     Ok(Json(Diff { variables, ..Diff::new(id, plan.map(|plan| plan.differences)) }))
 }
 
@@ -87,7 +87,7 @@ pub(super) async fn release(
     let (change, values) = request.change().await?;
     let plan = request.plan(change.clone(), &values).await?;
     let plan = plan.map_err(|why| AgentError::Refused(format!("{app} was not deployed: {why}")))?;
-    let id = CommitId::of_upload(release.tree, &new_cause());
+    let id = ReleaseId::of_upload(release.tree, &new_cause());
     let info = CommitInfo {
         id: id.clone(),
         author: author(&release.author, &caller),
@@ -153,7 +153,7 @@ impl<'a> UploadRequest<'a> {
             // The new processes have the user of the running ones, and can read their variables.
             self.deployer.may_use(&in_use)?;
         }
-        self.deployer.may_use(&Vec::from_iter(inputs.wanted.spec.environment_secrets()))?;
+        self.deployer.may_use(&Vec::from_iter(inputs.wanted.environment_secrets()))?;
         self.deployer.may_use(inputs.settings.stored_secrets())?;
         Ok(inputs)
     }
@@ -218,7 +218,7 @@ impl ReleasePlan {
         ReleasePlan { differences, variables, unreached, commands }
     }
 
-    pub(super) fn queued(self, commit: CommitId, answer: &Answer) -> Queued {
+    pub(super) fn queued(self, commit: ReleaseId, answer: &Answer) -> Queued {
         let ReleasePlan { differences, variables, unreached, commands } = self;
         Queued { commit, differences, revision: answer.revision, at: Some(now()), variables, unreached, commands }
     }

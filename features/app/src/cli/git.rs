@@ -2,7 +2,7 @@
 
 use crate::decide::project::{History, remote_name};
 use regrow_model::Time;
-use regrow_model::app::{CommitId, Repository};
+use regrow_model::app::{ReleaseId, Repository};
 use std::path::Path;
 use std::process::Command;
 
@@ -20,7 +20,7 @@ pub(super) fn repository(folder: &Path) -> Option<Repository> {
     if !prefix.is_empty() && output(folder, &["check-ignore", "--quiet", "."]).is_some() {
         return None;
     }
-    let commit = |words: &[&str]| CommitId::try_from(output(folder, words)?).ok();
+    let commit = |words: &[&str]| ReleaseId::try_from(output(folder, words)?).ok();
     let root = commit(&["rev-list", "--max-parents=0", "--first-parent", "HEAD", "--"]).filter(|_| is_complete(folder));
     let last = output(folder, &["log", "-1", "--no-show-signature", "--format=%H %ct"]).unwrap_or_default();
     let (head, seconds) = last.split_once(' ').unwrap_or_default();
@@ -28,7 +28,7 @@ pub(super) fn repository(folder: &Path) -> Option<Repository> {
     Some(Repository {
         remote: remote(folder),
         root,
-        head: CommitId::try_from(head.to_owned()).ok(),
+        head: ReleaseId::try_from(head.to_owned()).ok(),
         committed_at,
         prefix,
     })

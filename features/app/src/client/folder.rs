@@ -12,8 +12,8 @@
 
 use super::folder_list::entries;
 use super::{FileError, cannot};
-use regrow_model::app::{Tree, TreeEntry};
-use regrow_model::{Digest, desired};
+use regrow_model::app::{Tree, TreeEntry, WantedApp};
+use regrow_model::Digest;
 use regrow_node::data::LinkedFile;
 use regrow_node::release::{DECRYPTED_MODE, Stamp, Stamps};
 use regrow_node::sandbox::{BuiltLayers, Layer, LinkPolicy};
@@ -34,14 +34,14 @@ pub type Fill<'a> = &'a dyn Fn(Digest, &mut File) -> io::Result<()>;
 /// The folder, locked against other agents on the same machine.
 #[derive(Debug)]
 pub struct DeployFolder<'a> {
-    deploy: &'a desired::Deploy,
+    deploy: &'a WantedApp,
     folder: File,
     _lock: File,
 }
 
 impl DeployFolder<'_> {
     /// Creates the folder for this user alone, or checks that no other user can change what runs from it.
-    pub fn open(deploy: &desired::Deploy) -> Result<DeployFolder<'_>, FileError> {
+    pub fn open(deploy: &WantedApp) -> Result<DeployFolder<'_>, FileError> {
         let path = Path::new(&deploy.folder);
         let open = || {
             path.parent().map(create_folders).transpose()?;

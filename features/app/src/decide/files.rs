@@ -2,11 +2,11 @@
 
 use super::error::SourceError;
 use super::watch::{self, WatchedPaths};
-use regrow_model::app::{CommitFile, CommitFiles, Encryption, Tree, TreeEntry, join};
+use regrow_model::app::{CommitFile, CommitFiles, Encryption, Tree, TreeEntry, WantedApp, join};
 use regrow_model::sandbox::user_id;
 use regrow_model::secret::is_covered;
-use regrow_model::spec::{self, CheckKind, Provider, Spec};
-use regrow_model::{Definition, Digest, Kind, Name, Ref, desired};
+use regrow_model::spec::{CheckKind, Provider, Spec};
+use regrow_model::{Definition, Digest, Kind, Ref};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Links that are followed for one path.
@@ -50,8 +50,9 @@ pub fn classify(tree: &mut Tree, path: &str, bytes: &[u8]) -> Result<(), SourceE
 }
 
 /// Leaves out the encrypted files of other stages. A preview has no key, and gets none.
-pub(super) fn keep_own_encrypted(deploy: &desired::Deploy, tree: &mut Tree) -> Result<(), SourceError> {
-    let patterns = if deploy.preview_of.is_some() { Some(&[][..]) } else { deploy.spec.decrypt.as_deref() };
+pub(super) fn keep_own_encrypted(deploy: &WantedApp, tree: &mut Tree) -> Result<(), SourceError> {
+    let patterns =
+        if deploy.preview_of.is_some() { Some(&[][..]) } else { deploy.git().and_then(|git| git.decrypt.as_deref()) };
     let Some(patterns) = patterns else { return Ok(()) };
     let is_encrypted = |entry: &TreeEntry| matches!(entry, TreeEntry::Encrypted { .. });
     tree.entries.retain(|path, entry| !is_encrypted(entry) || is_covered(patterns, path));
@@ -114,14 +115,12 @@ pub(super) fn secret_files(definition: &Definition) -> Vec<String> {
 
 /// Refuses secrets that are not allowed or not encrypted, and encrypted files without a key.
 pub(super) fn check_secrets(
-    deploy: &spec::Deploy,
+    app: &WantedApp,
     definitions: &BTreeMap<Ref, Definition>,
     tree: &Tree,
 ) -> Result<(), SourceError> {
-    let given: BTreeSet<Name> = deploy.environment_secrets().collect();
-    let is_allowed = |name: &Name| given.contains(name) || is_covered(&deploy.secrets, name.as_str());
     for (object, definition) in definitions {
-        if let Some(name) = definition.secrets().iter().find(|name| !is_allowed(name)) {
+        if let Some(name) = definition.secrets().iter().find(|name| !app.may_use_secret(name)) {
             return Err(SourceError::SecretNotAllowed { object: object.clone(), secret: name.clone() });
         }
         for path in secret_files(definition).iter().filter_map(|file| follow(tree, file)) {
@@ -137,7 +136,9 @@ pub(super) fn check_secrets(
         }
     }
     match tree.entries.iter().find(|(_, entry)| matches!(entry, TreeEntry::Encrypted { .. })) {
-        Some((path, _)) if deploy.age_key.is_none() => Err(SourceError::NoAgeKey(path.clone())),
+        Some((path, _)) if app.git().is_none_or(|git| git.age_key.is_none()) => {
+            Err(SourceError::NoAgeKey(path.clone()))
+        }
         _ => Ok(()),
     }
 }

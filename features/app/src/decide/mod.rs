@@ -109,7 +109,7 @@ impl Build {
         let pulled_groups = built::take_pulled(&mut resolved.spec);
         shared::link(wanted, &mut resolved.spec, &mut tree)?;
         let definitions = resolved.definitions();
-        files::check_secrets(&wanted.spec, &definitions, &tree)?;
+        files::check_secrets(wanted, &definitions, &tree)?;
         let paths = watch::paths(&definitions, &tree)?;
         files::set_owners(&resolved.spec, &definitions, &paths, &mut tree);
         if let Some(path) = tree.unsafe_path() {

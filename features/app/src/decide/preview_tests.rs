@@ -3,7 +3,7 @@
 use super::Build;
 use super::rollout_tests::{Shop, files};
 use regrow_app_planner::{Deploy, DeployError, Request, is_of_preview};
-use regrow_model::app::{AppSettings, CommitId, SandboxChoice};
+use regrow_model::app::{AppSettings, ReleaseId, SandboxChoice};
 use regrow_model::key::Record;
 use regrow_scheduler::world::name;
 use std::assert_matches;
@@ -14,7 +14,7 @@ const SETTINGS: &str =
 impl Shop {
     /// Reports these branches, and returns the names of the previews.
     fn list(&mut self, branches: &[&str]) -> Vec<String> {
-        let head = CommitId::try_from("1".repeat(40)).expect("an id");
+        let head = ReleaseId::try_from("1".repeat(40)).expect("an id");
         let heads = branches.iter().map(|branch| (branch.to_string(), head.clone())).collect();
         self.ask(Request::Branches { settings: self.deploy().wanted.cause.clone(), heads });
         self.previews()
@@ -39,10 +39,7 @@ fn previews_follow_the_branches() {
     shop.ask(Request::Resume);
     shop.apply(&SETTINGS.replace("pr.test", "new.test"), "").expect("applied");
     shop.list(&["zürich"]);
-    assert_eq!(
-        shop.world.view.deploys[&name("z-rich-shop")].spec.domain,
-        ["z-rich.new.test".parse().expect("a domain")]
-    );
+    assert_eq!(shop.world.view.deploys[&name("z-rich-shop")].domain(), ["z-rich.new.test".parse().expect("a domain")]);
     let cause = shop.world.cause();
     let removal = Request::Remove.work_out(&shop.world.view, &name("z-rich-shop"), &cause, shop.world.now);
     assert_matches!(removal, Err(DeployError::Preview { .. }));
@@ -59,7 +56,7 @@ fn a_preview_gets_nothing_of_the_app() {
     let view = &shop.world.view;
     let preview = Deploy::of(view, &name("staging-shop")).expect("a preview");
     let wanted = preview.wanted;
-    assert!(!wanted.spec.adopt && wanted.spec.age_key.is_none());
+    assert!(wanted.git().is_some_and(|git| !git.adopt && git.age_key.is_none()));
     let commit =
         files("groups: {web: {command: [a], domain: shop.test, environment: {A: {secret: db}}}}", &[("key.age", "")]);
     let build = Build::read(preview.inputs(None).expect("inputs"), &commit).expect("read");

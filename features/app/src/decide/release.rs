@@ -40,7 +40,7 @@ impl Build {
             .and_then(|()| database::attach(*deploy, &mut release))
             .map_err(DeployError::from)?;
         // A copy inherits its databases, and may well get another one.
-        if deploy.wanted.spec.copy.is_none() {
+        if deploy.wanted.copy().is_none() {
             database::check_used(&release, &deploy.settings().databases).map_err(DeployError::from)?;
         }
         check_size(&release)?;
@@ -107,7 +107,8 @@ impl Build {
         let unchanged = unchanged.filter(|old| !self.lost_trees.contains(&old.tree));
         // The scripts of checks need files that the user of their instances owns.
         let unchanged = unchanged.filter(|_| object.kind != Kind::Service || !self.changes_sandbox(deploy));
-        let (tree, built) = unchanged.map_or((self.tree_id, deploy.wanted.spec.build), |old| (old.tree, old.built));
+        let (tree, built) =
+            unchanged.map_or((self.tree_id, deploy.wanted.builds_commits()), |old| (old.tree, old.built));
         let files = Some(UsedFiles { tree, built, watched: watched.clone() });
         ReleaseObject { definition: definition.moved_to(deploy.wanted.tree_folder(tree)), files }
     }

@@ -4,7 +4,7 @@ use super::Build;
 use regrow_app_planner::{settings, *};
 use regrow_control::apply;
 use regrow_model::app::App;
-use regrow_model::app::{Checkout, CommitFile, CommitFiles, CommitId, CommitInfo, FileSearch, Verdict};
+use regrow_model::app::{Checkout, CommitFile, CommitFiles, CommitInfo, FileSearch, ReleaseId, Verdict};
 use regrow_model::limits::{COMMITS_KEPT, RELEASES_KEPT};
 use regrow_model::{Digest, Name};
 use regrow_scheduler::resize;
@@ -15,7 +15,7 @@ use std::time::Duration;
 
 pub(super) struct Shop {
     pub(super) world: World,
-    commits: BTreeMap<CommitId, CommitFiles>,
+    commits: BTreeMap<ReleaseId, CommitFiles>,
     /// Nodes that do not check anything out.
     slow: BTreeSet<Name>,
     /// The paths with written files that each node finds.
@@ -77,7 +77,7 @@ impl Shop {
     }
 
     pub(super) fn push_files(&mut self, files: CommitFiles, continues: bool) -> &mut Shop {
-        let id = CommitId::try_from(format!("{:08}", self.commits.len()).repeat(5)).expect("an id");
+        let id = ReleaseId::try_from(format!("{:08}", self.commits.len()).repeat(5)).expect("an id");
         self.commits.insert(id.clone(), files);
         let result = Ok(Fetched {
             commits: vec![CommitInfo {

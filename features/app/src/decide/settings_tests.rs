@@ -3,7 +3,7 @@
 use super::rollout_tests::{Shop, files};
 use regrow_app_planner::{DeployError, Operation, Progress, Request};
 use regrow_model::Key;
-use regrow_model::app::{CommitId, CommitInfo, SettingsChange};
+use regrow_model::app::{CommitInfo, ReleaseId, SettingsChange};
 use regrow_model::spec::{EnvironmentValue, Group};
 use regrow_scheduler::world::name;
 use serde_json::json;
@@ -23,7 +23,7 @@ impl Shop {
 
     pub(super) fn amend(&mut self, change: serde_json::Value) {
         let change: SettingsChange = serde_json::from_value(change).expect("a change");
-        let id = CommitId::of_amendment(&change, &self.world.cause());
+        let id = ReleaseId::of_amendment(&change, &self.world.cause());
         let info = CommitInfo {
             id,
             author: "ops".into(),

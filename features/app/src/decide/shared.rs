@@ -6,9 +6,8 @@
 use super::error::PathError;
 use super::error::SourceError;
 use super::files::prefixes;
-use regrow_model::app::{Tree, TreeEntry, join};
+use regrow_model::app::{Tree, TreeEntry, WantedApp, join};
 use regrow_model::data::names_file;
-use regrow_model::desired;
 use regrow_model::spec::{Provider, Spec, Volume};
 use std::collections::BTreeSet;
 
@@ -21,12 +20,12 @@ const RULES_FOLDER: &str = ".regrow-rules";
 struct Linker<'a> {
     /// No container reads an `.htaccess` in its own place.
     moves_access_rules: bool,
-    wanted: &'a desired::Deploy,
+    wanted: &'a WantedApp,
     tree: &'a mut Tree,
     links: BTreeSet<String>,
 }
 
-pub(super) fn link(wanted: &desired::Deploy, spec: &mut Spec, tree: &mut Tree) -> Result<(), SourceError> {
+pub(super) fn link(wanted: &WantedApp, spec: &mut Spec, tree: &mut Tree) -> Result<(), SourceError> {
     let moves_access_rules = spec.groups.values().all(|group| group.provider == Provider::Process);
     let mut linker = Linker { moves_access_rules, wanted, tree, links: BTreeSet::new() };
     for (name, template) in &mut spec.templates {

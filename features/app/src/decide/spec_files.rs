@@ -5,8 +5,8 @@ use super::files::follow;
 use super::{ReadText, SpecCache, copy};
 use regrow_app_planner::ReleaseInputs;
 use regrow_control::apply::{self, ResolveErrors, SizeLimit};
-use regrow_model::app::{Prefix, SandboxChoice, Source, Tree, TreeEntry};
-use regrow_model::spec::{self, Spec};
+use regrow_model::app::{Prefix, SandboxChoice, Source, Tree, TreeEntry, WantedApp};
+use regrow_model::spec::Spec;
 use regrow_model::{Kind, Name, Ref};
 use regrow_plan::Resolved;
 use regrow_spec::names::{Naming, Resolver};
@@ -24,7 +24,7 @@ pub(super) fn take(
         Ok(SourceFile { text: text(tree, &name, read)?.replace("\r\n", "\n").replace('\r', "\n"), name })
     };
     let specs: Vec<SourceFile> =
-        names(&inputs.wanted.spec, tree)?.into_iter().map(source).collect::<Result<_, SourceError>>()?;
+        names(&inputs.wanted, tree)?.into_iter().map(source).collect::<Result<_, SourceError>>()?;
     let parsed = cache.parse(&specs, inputs.wanted.stage()).map_err(|errors| {
         let has_package = specs.iter().any(|file| file.name == "package.json");
         if has_package { SourceError::PackageJson } else { described(errors.into(), specs.len()) }
@@ -50,7 +50,7 @@ pub(super) fn take(
     let resolver = Resolver::new(&spec, naming(inputs))?;
     resolver.rename(&mut spec)?;
     check_variable_names(inputs)?;
-    add_variables(&wanted.spec, &mut spec);
+    add_variables(wanted, &mut spec);
     resolver.link(&mut spec)?;
     let mut sources = BTreeMap::new();
     for (name, template) in &spec.templates {
@@ -65,7 +65,7 @@ pub(super) fn take(
 }
 
 pub(crate) fn naming(ReleaseInputs { app, wanted, settings, .. }: &ReleaseInputs) -> Naming<'_> {
-    Naming { prefix: Prefix::new(app, wanted.spec.copy.as_ref()), stage: wanted.stage(), settings }
+    Naming { prefix: Prefix::new(app, wanted.copy()), stage: wanted.stage(), settings }
 }
 
 pub(super) fn text(tree: &Tree, name: &str, read: ReadText<'_>) -> Result<String, SourceError> {
@@ -79,15 +79,15 @@ pub(super) fn text(tree: &Tree, name: &str, read: ReadText<'_>) -> Result<String
     }
 }
 
-fn names(deploy: &spec::Deploy, tree: &Tree) -> Result<Vec<String>, SourceError> {
-    let (folder, file) = deploy.spec_location();
+fn names(app: &WantedApp, tree: &Tree) -> Result<Vec<String>, SourceError> {
+    let (folder, file) = app.spec_location();
     let plain =
         tree.entries.iter().filter(|(_, entry)| !matches!(entry, TreeEntry::Encrypted { .. })).map(|(path, _)| path);
     let found: Vec<String> =
         plain.filter(|path| !path.contains('/') && regrow_model::spec::is_spec_file(path)).cloned().collect();
     match file {
         // The build has saved the spec under this name.
-        _ if deploy.build => Ok(vec!["regrow.yaml".to_owned()]),
+        _ if app.builds_commits() => Ok(vec!["regrow.yaml".to_owned()]),
         Some(file) => Ok(vec![file.to_owned()]),
         None if found.is_empty() => Err(SourceError::NoSpec(folder)),
         None => Ok(found),
@@ -96,7 +96,7 @@ fn names(deploy: &spec::Deploy, tree: &Tree) -> Result<Vec<String>, SourceError>
 
 /// These names come from a request and not from the spec. A node uses the name of a variable as that of its file.
 fn check_variable_names(inputs: &ReleaseInputs) -> Result<(), SourceError> {
-    let sets = inputs.settings.variables.iter().chain([&inputs.wanted.spec.environment]);
+    let sets = inputs.settings.variables.iter().chain([inputs.wanted.environment()]);
     match sets.flat_map(BTreeMap::keys).find(|name| !regrow_spec::is_free_variable(name)) {
         Some(name) => Err(SourceError::BadVariable(name.clone())),
         None => Ok(()),
@@ -104,13 +104,13 @@ fn check_variable_names(inputs: &ReleaseInputs) -> Result<(), SourceError> {
 }
 
 /// Those of the spec come first.
-fn add_variables(deploy: &spec::Deploy, spec: &mut Spec) {
-    for (name, value) in &deploy.environment {
+fn add_variables(app: &WantedApp, spec: &mut Spec) {
+    for (name, value) in app.environment() {
         for group in spec.groups.values_mut() {
             group.environment.entry(name.clone()).or_insert_with(|| value.clone());
         }
     }
-    spec.jobs.values_mut().for_each(|job| job.add_variables(&deploy.environment));
+    spec.jobs.values_mut().for_each(|job| job.add_variables(app.environment()));
 }
 
 /// The settings of the whole cluster stay out of git, so that no commit can disable logins, alerts or its own rollback.

@@ -60,7 +60,8 @@ pub(crate) async fn run(mut task: Task) -> Option<()> {
             }
         };
         if known == Some(&checkout) || task.submit(Request::CheckedOut(snapshot.node.clone(), checkout)).await {
-            due = Instant::now() + deploy.wanted.spec.interval.0.min(SCAN_INTERVAL_MAX);
+            due = Instant::now()
+                + deploy.wanted.git().map_or(SCAN_INTERVAL_MAX, |git| git.interval.0.min(SCAN_INTERVAL_MAX));
             done = Some(wanted);
         }
     }
@@ -148,7 +149,8 @@ async fn decrypted(
     let mut all = BTreeMap::new();
     for (path, entry) in &tree.entries {
         let TreeEntry::Encrypted { content, encryption, .. } = entry else { continue };
-        let key = context.secret(deploy.wanted, "age_key", deploy.wanted.spec.age_key.as_ref()).await?;
+        let key =
+            context.secret(deploy.wanted, "age_key", deploy.wanted.git().and_then(|git| git.age_key.as_ref())).await?;
         let key = key.ok_or_else(|| FileError::NoKey(path.clone()))?;
         let bytes = read(*content)?;
         all.insert(*content, decrypt(path, &bytes, *encryption, &key).await?);

@@ -4,8 +4,8 @@ use crate::client::FileError;
 use crate::client::image_archive::ImageArchive;
 use crate::client::pipe;
 use crate::context::Context;
-use regrow_model::app::BuiltImage;
-use regrow_model::{Digest, desired};
+use regrow_model::app::{BuiltImage, WantedApp};
+use regrow_model::Digest;
 use std::path::PathBuf;
 
 /// Loads the images of a tree that Docker does not have. A node without Docker runs no containers.
@@ -13,7 +13,7 @@ use std::path::PathBuf;
 /// `listed`: the result of [`of_tree`], which the caller keeps for the next time.
 pub(super) async fn load(
     context: &Context,
-    deploy: &desired::Deploy,
+    deploy: &WantedApp,
     tree: Digest,
     listed: &mut Option<Vec<(BuiltImage, PathBuf)>>,
 ) -> Result<(), FileError> {

@@ -4,7 +4,7 @@ pub mod builds;
 
 use crate::decide::default_spec::Settings;
 use regrow_app_planner::{Health, UploadSettings};
-use regrow_model::app::{CommitId, Project};
+use regrow_model::app::{Project, ReleaseId};
 use regrow_model::database::DatabaseChange;
 use regrow_model::spec::Engine;
 use regrow_model::{Digest, Domain, Name, Time};
@@ -50,7 +50,7 @@ pub struct Pause {
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Diff {
     /// The commit.
-    pub commit: CommitId,
+    pub commit: ReleaseId,
     /// Object by object.
     pub differences: Vec<Difference>,
     /// Why it would be refused.
@@ -163,7 +163,7 @@ pub struct NewRelease {
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Queued {
     /// Its id in the history.
-    pub commit: CommitId,
+    pub commit: ReleaseId,
     /// Its changes to the release that runs now.
     pub differences: Vec<Difference>,
     /// The store's revision that has it.
@@ -235,7 +235,7 @@ pub struct SiteResponse {
 
 impl Diff {
     /// From the differences, or the reason of a refusal.
-    pub fn new(commit: CommitId, result: Result<Vec<Difference>, impl std::error::Error>) -> Diff {
+    pub fn new(commit: ReleaseId, result: Result<Vec<Difference>, impl std::error::Error>) -> Diff {
         Diff {
             commit,
             refused: result.as_ref().err().map(ToString::to_string),

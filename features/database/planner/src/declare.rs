@@ -32,7 +32,7 @@ pub fn follow_spec(
 
 /// Gives a new copy or preview the databases that commands have added to its app.
 pub fn inherit(app: App<'_>, databases: &mut Databases) -> Result<(), DatabaseError> {
-    let of_copy = || app.wanted.spec.copy.as_ref().and_then(|_| Name::new(app.prefix().app()).ok());
+    let of_copy = || app.wanted.copy().and_then(|_| Name::new(app.prefix().app()).ok());
     let original = app.wanted.preview_of.clone().or_else(of_copy).and_then(|name| App::of(app.view, &name));
     let Some(original) = original.filter(|_| app.state.current.is_none()) else { return Ok(()) };
     for (name, known) in &original.current().settings.databases {
@@ -156,7 +156,7 @@ fn version(
 
 /// Without a `size`, a database grows with its cluster, and does not shrink while a node is away.
 fn size(app: App<'_>, name: &Name, declared: &Database) -> Result<u32, DatabaseError> {
-    if app.wanted.spec.copy.is_some() {
+    if app.wanted.copy().is_some() {
         return Ok(1);
     }
     let nodes = usable_nodes(app, declared);

@@ -151,7 +151,7 @@ pub fn explained(view: &View, group: &Name, now: Time) -> Vec<String> {
 }
 
 fn single_instance(app: App<'_>, database: &AppDatabase) -> Option<String> {
-    if database.size > 1 || app.wanted.spec.copy.is_some() {
+    if database.size > 1 || app.wanted.copy().is_some() {
         return None;
     }
     let remedy = match database.declared.size {

@@ -67,7 +67,7 @@ impl Settings {
             first_version: newest.versions.first().copied()?,
             has_had_data: record.version.is_some(),
             size: group.size,
-            is_small: app.wanted.spec.copy.is_some(),
+            is_small: app.wanted.copy().is_some(),
             first_port: record.port,
             members: members.collect(),
             neighbours: view.assignments_of(name).map(on_node).collect(),
@@ -104,7 +104,7 @@ fn neighbours(view: &View, node: &Name, engine: Engine) -> Neighbours {
     let mut found = Neighbours::default();
     let records = view.assignments.on(node).filter_map(|(id, _)| view.databases.get(&id.group));
     for record in records.filter(|record| record.engine == engine) {
-        let is_small = App::of(view, &record.app).is_some_and(|app| app.wanted.spec.copy.is_some());
+        let is_small = App::of(view, &record.app).is_some_and(|app| app.wanted.copy().is_some());
         if is_small { found.small += 1 } else { found.full += 1 }
     }
     found

@@ -69,9 +69,10 @@ fn is_whole(view: &View, database: &AppDatabase) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use regrow_model::app::{CommitId, CommitInfo, Current, DeployState, Release, SettingsChange, Verdict};
+    use regrow_model::app::WantedApp;
+    use regrow_model::app::{CommitInfo, Current, DeployState, Release, ReleaseId, SettingsChange, Verdict};
     use regrow_model::key::Record;
-    use regrow_model::{desired, observed};
+    use regrow_model::observed;
     use regrow_scheduler::world::{World, id, name};
     use serde_json::json;
 
@@ -120,11 +121,11 @@ mod tests {
         let mut release = Release::default();
         release.settings.databases.insert(name("db"), serde_json::from_value(database).expect("a database"));
         let cause = world.cause();
-        let current = Current { commit: CommitId::of_upload(release.id(), &cause), release: release.id() };
+        let current = Current { commit: ReleaseId::of_upload(release.id(), &cause), release: release.id() };
         let state = DeployState { current: Some(current), ..DeployState::default() };
         world.put(Record::Release(name(app), release.id(), Box::new(release)));
         world.put(Record::Deploy(name(app), Box::new(state)));
-        world.put(Record::DesiredDeploy(name(app), Box::new(desired::Deploy::of_folder("/srv", cause))));
+        world.put(Record::DesiredDeploy(name(app), Box::new(WantedApp::of_folder("/srv", cause))));
     }
 
     fn record_update(world: &mut World, app: &str, verdict: Verdict) {
@@ -132,7 +133,7 @@ mod tests {
         let change = SettingsChange { databases, ..SettingsChange::default() };
         let cause = world.cause();
         let info = CommitInfo {
-            id: CommitId::of_amendment(&change, &cause),
+            id: ReleaseId::of_amendment(&change, &cause),
             author: "regrow".to_owned(),
             subject: "update".to_owned(),
             upload: None,

@@ -7,7 +7,7 @@ use regrow_api::AgentError;
 use regrow_app_planner::Operation;
 use regrow_control::reconcile::Command;
 use regrow_model::CauseId;
-use regrow_model::app::{CommitId, CommitInfo, SettingsChange};
+use regrow_model::app::{CommitInfo, ReleaseId, SettingsChange};
 use regrow_model::database::DatabaseChange;
 use regrow_node::clock::now;
 use std::collections::BTreeMap;
@@ -35,7 +35,7 @@ async fn round(agent: &Agent) -> Result<(), AgentError> {
     tracing::info!("deploy/{app}: updating the programs of the database {database}");
     let subject = format!("update the programs of {database}");
     let change = SettingsChange { databases: [(database, DatabaseChange::Install(None))].into(), ..Default::default() };
-    let id = CommitId::of_amendment(&change, &CauseId::new(now(), regrow_sys::random::random()));
+    let id = ReleaseId::of_amendment(&change, &CauseId::new(now(), regrow_sys::random::random()));
     let info = CommitInfo { id, author: "regrow".to_owned(), subject, upload: None, change: Some(Box::new(change)) };
     agent.command(Command::App(app, Box::new(Operation::Amend(info, BTreeMap::new())))).await.map(drop)
 }

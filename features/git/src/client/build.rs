@@ -8,7 +8,7 @@ use regrow_app::decide::default_spec::Settings;
 use regrow_app::decide::files::classify;
 use regrow_app_planner::{Deploy, ReleaseInputs};
 use regrow_model::Digest;
-use regrow_model::app::{CommitId, Privilege, Tree, TreeEntry};
+use regrow_model::app::{Privilege, ReleaseId as CommitId, Tree, TreeEntry};
 use regrow_node::child::{Leftovers, Running, Stream};
 use regrow_node::program;
 use std::fs::{self, DirBuilder, File};
@@ -55,14 +55,14 @@ impl BuildFolder {
         let archive = self.path.join("commit/files.tar");
         self.clear().await.map_err(failed)?;
         let built = async {
-            let committed = mirror.export(commit, &deploy.wanted.spec.spec_location().0, &archive).await?;
+            let committed = mirror.export(commit, &deploy.wanted.spec_location().0, &archive).await?;
             let mut command = self.command(deploy, &source, settings, &blobs);
             // A local build would run the branch's commands as the agent's user.
             let is_confined =
                 inputs.preview_privileges.as_ref().is_some_and(|allowed| !allowed.contains(&Privilege::Root));
             command.args(is_confined.then_some("--confined"));
             blocking(move || unpack(&archive, &source)).await.map_err(failed)?;
-            let id = run(&mut command, deploy.wanted.spec.timeout.0).await?;
+            let id = run(&mut command, deploy.wanted.timeout()).await?;
             blocking(move || classified(&blobs, id, &committed)).await.map_err(GitError::Io)
         };
         let built = built.await;
@@ -80,12 +80,11 @@ impl BuildFolder {
 
     fn command(&self, deploy: Deploy<'_>, source: &Path, settings: &Settings, blobs: &Blobs) -> Command {
         let mut command = program::command(OWN_PROGRAM);
-        let spec = &deploy.wanted.spec;
         command.arg0("regrow").args(["deploy", "pack", deploy.name.as_str()]);
         command.arg(std::path::absolute(&blobs.folder).unwrap_or_default()).arg("--folder").arg(source);
-        command.args(spec.spec_location().1.map(|file| format!("--file={file}")));
+        command.args(deploy.wanted.spec_location().1.map(|file| format!("--file={file}")));
         command.args(deploy.wanted.stage().map(|stage| format!("--as={stage}")));
-        command.args(spec.domain.iter().map(|domain| format!("--domain={domain}")));
+        command.args(deploy.wanted.domain().iter().map(|domain| format!("--domain={domain}")));
         command.arg(format!("--settings={}", serde_json::json!(settings)));
         command.envs(PASSED.iter().filter_map(|name| Some((name, std::env::var_os(name)?))));
         command.env("LC_ALL", "C.UTF-8").env("REGROW_CACHE", self.path.join("cache"));

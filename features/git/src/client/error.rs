@@ -2,7 +2,7 @@
 
 use regrow_app::context::UnreadableSecret;
 use regrow_app::tasks::builder::BuildError;
-use regrow_model::app::{BadCommitId, CommitId};
+use regrow_model::app::{BadReleaseId, ReleaseId as CommitId};
 use regrow_model::limits::{TREE_BYTES_MAX, TREE_FILES_MAX, UPLOAD_FILES_MAX};
 use regrow_model::observed::WorldError;
 use std::io;
@@ -24,6 +24,8 @@ pub(crate) enum GitError {
     Url(String),
     #[error("this node has not fetched commit {0}")]
     NotFetched(CommitId),
+    #[error("the app comes from a folder, and has no repository")]
+    FromFolder,
     #[error("the cluster has no spec")]
     NoCluster,
     /// The mirror must be fetched again.
@@ -69,7 +71,7 @@ pub(crate) enum GitError {
     BuildTimeout { seconds: u64, output: String },
 
     #[error(transparent)]
-    Id(#[from] BadCommitId),
+    Id(#[from] BadReleaseId),
     #[error(transparent)]
     Secret(#[from] UnreadableSecret),
     #[error(transparent)]

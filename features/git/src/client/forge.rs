@@ -5,8 +5,7 @@ use http::header::{AUTHORIZATION, CONTENT_TYPE};
 use regrow_http::tls::Tls;
 use regrow_http::{Request, Response, Target};
 use regrow_model::app::{Commit, GitUrl, Verdict};
-use regrow_model::desired;
-use regrow_model::spec::{Forge, ForgeStatus};
+use regrow_model::spec::{Deploy, Forge, ForgeStatus};
 use regrow_text::Secret;
 use serde_json::{Value, json};
 use std::path::Path;
@@ -23,8 +22,10 @@ const RATE_LIMIT_PAUSE: Duration = Duration::from_secs(60);
 
 /// The statuses of one deploy.
 pub(crate) struct Statuses<'a> {
-    /// The deploy.
-    pub(crate) deploy: &'a desired::Deploy,
+    /// Its settings.
+    pub(crate) spec: &'a Deploy,
+    /// The folder that their relative paths start from.
+    pub(crate) root: &'a str,
     /// Its `status`.
     pub(crate) settings: &'a ForgeStatus,
     /// The value of the token.
@@ -104,7 +105,7 @@ impl Statuses<'_> {
     async fn send(&self, method: &str, url: &str, body: &str) -> Result<Response, StatusError> {
         let bearer = format!("Bearer {}", self.token.expose().trim()).parse().map_err(|_| StatusError::BadToken)?;
         let headers = vec![(AUTHORIZATION, bearer), (CONTENT_TYPE, HeaderValue::from_static("application/json"))];
-        let tls = Tls::with_ca(self.deploy.spec.ca.as_ref().map(|ca| Path::new(&self.deploy.root).join(ca)));
+        let tls = Tls::with_ca(self.spec.ca.as_ref().map(|ca| Path::new(&self.root).join(ca)));
         let target = &Target::url(url).map_err(StatusError::Url)?;
         let request = Request { target, method, headers, body: body.as_bytes().to_vec(), tls };
         let answer = tokio::time::timeout(TIMEOUT, regrow_http::send(request, ANSWER_BYTES_MAX)).await;
@@ -113,7 +114,7 @@ impl Statuses<'_> {
     }
 
     fn request(&self, commit: &Commit) -> Option<(String, Value)> {
-        let (api, repository) = GitUrl::parse(&self.deploy.spec.git).ok()?.at_forge(self.settings)?;
+        let (api, repository) = GitUrl::parse(&self.spec.git).ok()?.at_forge(self.settings)?;
         let id = commit.info.id.as_str();
         let state = state(self.settings.forge, commit.verdict);
         let description: String = commit.summary().chars().filter(|c| c.len_utf8() < 4).take(DESCRIPTION_MAX).collect();
@@ -125,8 +126,8 @@ impl Statuses<'_> {
             Forge::Gitlab => {
                 let mut status = json!({"state": state, "name": self.context, "description": description});
                 // A tag need not be on the branch. GitLab then takes the commit's own pipeline.
-                if self.deploy.spec.tag.is_none() {
-                    status["ref"] = json!(self.deploy.spec.branch);
+                if self.spec.tag.is_none() {
+                    status["ref"] = json!(self.spec.branch);
                 }
                 (format!("{api}/projects/{}/statuses/{id}", repository.replace('/', "%2F")), status)
             }

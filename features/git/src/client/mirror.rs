@@ -6,7 +6,7 @@
 use super::{GitError, Remote};
 use regrow_app::client::cannot;
 use regrow_app_planner::Fetched;
-use regrow_model::app::{CommitId, CommitInfo, is_ref_name};
+use regrow_model::app::{CommitInfo, ReleaseId as CommitId, is_ref_name};
 use regrow_model::limits::COMMITS_KEPT;
 use regrow_node::program::{self, LOCAL_TIMEOUT};
 use std::fs::{self, DirBuilder};
@@ -57,7 +57,7 @@ impl Mirror {
 
     /// Fetches the deploy's branch or its newest tag, and returns that commit.
     pub(crate) async fn fetch_branch(&self, remote: &Remote<'_>) -> Result<CommitId, GitError> {
-        let spec = &remote.deploy.spec;
+        let spec = &remote.spec;
         let from = match &spec.tag {
             None => format!("refs/heads/{}", spec.branch),
             Some(pattern) => {
@@ -91,7 +91,7 @@ impl Mirror {
         let listed = output(git.arg(format!("{prefix}{pattern}")), &[], ANSWER_TIMEOUT).await;
         let cannot = |error| GitError::List {
             pattern: pattern.to_owned(),
-            url: remote.deploy.spec.git.clone(),
+            url: remote.spec.git.clone(),
             output: remote.explained(error),
         };
         let reference = |line: &str| {
@@ -166,7 +166,7 @@ impl Mirror {
             fetched = self.try_fetch(remote, from, to, private.path()).await;
         }
         let name = from.trim_start_matches("refs/heads/");
-        let git = &remote.deploy.spec.git;
+        let git = &remote.spec.git;
         fetched.map_err(|error| GitError::Fetch {
             name: name.to_owned(),
             url: git.clone(),

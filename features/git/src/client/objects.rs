@@ -2,7 +2,7 @@
 
 use super::{GitError, Mirror};
 use regrow_app::client::blobs::check_room;
-use regrow_model::app::{CommitFile, CommitFiles, CommitId};
+use regrow_model::app::{CommitFile, CommitFiles, ReleaseId as CommitId};
 use regrow_model::limits::{TREE_BYTES_MAX, TREE_FILES_MAX, UPLOAD_FILES_MAX};
 use std::path::Path;
 

@@ -3,7 +3,7 @@
 use super::GitError;
 use regrow_app::client::cannot;
 use regrow_model::app::GitUrl;
-use regrow_model::desired;
+use regrow_model::spec;
 use regrow_text::Secret;
 use std::io::Write;
 use std::path::Path;
@@ -21,7 +21,9 @@ const SSH: &str = "ssh -F /dev/null -o BatchMode=yes -o StrictHostKeyChecking=ye
 /// A repository with its credentials.
 pub(crate) struct Remote<'a> {
     /// The settings.
-    pub(crate) deploy: &'a desired::Deploy,
+    pub(crate) spec: &'a spec::Deploy,
+    /// The folder that their relative paths start from.
+    pub(crate) root: &'a str,
     /// The value of `token`.
     pub(crate) token: Option<Secret>,
     /// The value of `ssh_key`.
@@ -32,7 +34,7 @@ impl Remote<'_> {
     /// Sets up `git`, before its subcommand, and returns the address to fetch from. `private`: an empty folder that only
     /// this user can read.
     pub(crate) fn prepare(&self, git: &mut Command, private: &Path) -> Result<String, GitError> {
-        let desired::Deploy { spec, root, .. } = self.deploy;
+        let Remote { spec, root, .. } = self;
         git.env("GIT_ALLOW_PROTOCOL", "file:http:https:ssh").current_dir(private);
         match GitUrl::parse(&spec.git).map_err(|why| GitError::Url(why.to_string()))? {
             GitUrl::Http { origin, user, .. } => self.http(git, &origin, user),
@@ -69,8 +71,8 @@ impl Remote<'_> {
         if origin.starts_with("https:") {
             git.env("GIT_ALLOW_PROTOCOL", "https");
         }
-        if let Some(ca) = &self.deploy.spec.ca {
-            git.env("GIT_SSL_CAINFO", Path::new(&self.deploy.root).join(ca));
+        if let Some(ca) = &self.spec.ca {
+            git.env("GIT_SSL_CAINFO", Path::new(&self.root).join(ca));
         }
         if let Some(token) = &self.token {
             // Only for this origin: a redirect to another host does not get the token.
@@ -86,8 +88,8 @@ impl Remote<'_> {
             write_lines(&private.join("ssh_key"), key.expose())?;
             ssh.push_str(" -o IdentitiesOnly=yes -i ssh_key");
         }
-        if let Some(file) = &self.deploy.spec.known_hosts {
-            let hosts = regrow_text::read(&Path::new(&self.deploy.root).join(file))?;
+        if let Some(file) = &self.spec.known_hosts {
+            let hosts = regrow_text::read(&Path::new(&self.root).join(file))?;
             write_lines(&private.join("known_hosts"), &hosts)?;
             ssh.push_str(" -o UserKnownHostsFile=known_hosts");
         }

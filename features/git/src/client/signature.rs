@@ -2,7 +2,7 @@
 
 use super::remote::write_lines;
 use super::{GitError, Mirror};
-use regrow_model::app::CommitId;
+use regrow_model::app::ReleaseId as CommitId;
 use regrow_model::spec::Signers;
 use regrow_node::program::{self, LOCAL_TIMEOUT};
 use std::path::Path;

@@ -4,7 +4,7 @@ use crate::Repositories;
 use crate::client::GitError;
 use regrow_app::context::Task;
 use regrow_app_planner::{Deploy, Fetched, Reason, Request};
-use regrow_model::app::{App, CommitId};
+use regrow_model::app::{App, ReleaseId as CommitId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,6 +23,7 @@ pub(crate) async fn run(mut task: Task, git: Arc<Repositories>) -> Option<()> {
     loop {
         let snapshot = task.next().await?;
         let Ok(deploy @ Deploy(App { wanted, state, .. })) = Deploy::of(&snapshot.view, &task.name) else { continue };
+        let Some(interval) = wanted.git().map(|spec| spec.interval.0) else { continue };
         if Instant::now() < due && state.fetches_done >= state.fetches_asked {
             continue;
         }
@@ -39,7 +40,6 @@ pub(crate) async fn run(mut task: Task, git: Arc<Repositories>) -> Option<()> {
         let request =
             Request::Fetched { settings, after, asked: state.fetches_asked, result: fetched.map(|result| result.0) };
         let is_recorded = (is_awaited || !(1..=SILENT_FAILURES).contains(&failures)) && task.submit(request).await;
-        let interval = wanted.spec.interval.0;
         let wait = if is_fetched && is_recorded { interval } else { retry.min(interval) };
         due = Instant::now() + wait;
         retry = if is_fetched && is_recorded { RETRY_MIN } else { 2 * wait };
@@ -53,7 +53,7 @@ async fn fetch(
 ) -> Result<(Fetched, Option<BTreeMap<String, CommitId>>), GitError> {
     let mirror = git.mirror(deploy.name);
     let remote = git.remote(deploy.wanted).await?;
-    let spec = &deploy.wanted.spec;
+    let spec = remote.spec;
     let head = mirror.fetch_branch(&remote).await?;
     // The commits between two tags are no releases.
     let known = deploy.state.head.as_ref().filter(|old| spec.tag.is_none() || **old == head);

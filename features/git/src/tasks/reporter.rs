@@ -59,8 +59,11 @@ pub(crate) async fn run(mut task: Task) -> Option<()> {
 
 async fn report(context: &Context, cluster: &Name, deploy: Deploy<'_>, commit: &Commit) -> Result<(), StatusError> {
     let App { name, wanted, .. } = *deploy;
-    let Some(settings) = &wanted.spec.status else { return Ok(()) };
-    let token = context.secret(wanted, "status.token", settings.token.as_ref().or(wanted.spec.token.as_ref())).await?;
+    let Some(spec) = wanted.git() else { return Ok(()) };
+    let Some(settings) = &spec.status else { return Ok(()) };
+    let token = context.secret(wanted, "status.token", settings.token.as_ref().or(spec.token.as_ref())).await?;
     let token = token.ok_or(StatusError::NoToken)?;
-    Statuses { deploy: wanted, settings, token, context: format!("regrow/{cluster}/{name}") }.set(commit).await
+    Statuses { spec, root: &wanted.root, settings, token, context: format!("regrow/{cluster}/{name}") }
+        .set(commit)
+        .await
 }

@@ -80,12 +80,22 @@ fn migrate_app(records: &Records, app: &str, deploy: &Value) -> Vec<(String, Val
     if let Some(state) = records.get(&state_key).filter(|state| state.is_object()) {
         changed.push((state_key, migrate_state(state, file_variables)));
     }
-    if !file_variables.is_null() {
-        let mut deploy = deploy.clone();
-        remove(&mut deploy["spec"], "environment");
-        changed.push((format!("{DEPLOYS}{app}"), deploy));
+    if is_upload {
+        changed.push((format!("{DEPLOYS}{app}"), without_git(deploy)));
     }
     changed
+}
+
+/// An app from a folder had the settings of one from git, with an empty URL. Only those of a copy were its own.
+fn without_git(deploy: &Value) -> Value {
+    let mut deploy = deploy.clone();
+    let mut settings = remove(&mut deploy, "spec").unwrap_or_default();
+    for field in ["as", "domain"] {
+        if let Some(value) = remove(&mut settings, field) {
+            deploy[field] = value;
+        }
+    }
+    deploy
 }
 
 fn migrate_release(release: &Value, names: &UsedNames, file_variables: &Value) -> Value {

@@ -96,7 +96,7 @@ fn of_safe_defaults(records: &Records, apps: &BTreeSet<&str>) -> impl Iterator<I
         let found = below(records, prefix).into_iter().filter(|(_, record)| is_concerned(&record["spec"]));
         BTreeSet::from_iter(found.map(|(name, _)| name))
     };
-    let copies = with_spec(DEPLOYS, |spec| !spec["copy"].is_null());
+    let copies = with_spec(DEPLOYS, |spec| !spec["as"].is_null());
     let machines = with_spec(MACHINES, |spec| spec["join"].is_object() && spec["join"]["store"].is_null());
     let databases = with_spec(GROUPS, |spec| {
         let image = spec["image"].as_str().unwrap_or_default();

@@ -24,7 +24,7 @@ fn store() -> Records {
         "desired/route/bank": {"spec": {"protocol": "https"}},
         "desired/machines/spot": {"spec": {"join": {}}},
         "observed/release/blog/a": {"objects": {"group/blog": group(json!({}))}},
-        "desired/deploy/wiki": {"source": "folder", "spec": {}},
+        "desired/deploy/wiki": {"source": "folder", "spec": {"git": "", "as": "staging", "domain": ["wiki.test"]}},
         "observed/release/wiki/a": {"objects": {"group/wiki-web": web}, "settings": {"edition": 2, "rules": {}}},
         "desired/deploy/new": from_file,
         "observed/deploy/new": {"current": null},
@@ -102,6 +102,12 @@ fn primary_groups_stay_off_unless_they_were_confirmed() {
 }
 
 #[test]
+fn an_app_from_a_folder_keeps_only_the_settings_of_its_copy() {
+    let wiki = &migrated(store())["/regrow/desired/deploy/wiki"];
+    assert_eq!(*wiki, json!({"source": "folder", "as": "staging", "domain": ["wiki.test"]}));
+}
+
+#[test]
 fn a_notice_names_only_the_objects_that_it_concerns() {
     let all = notices(&store()).join("\n");
     for expected in [
@@ -110,6 +116,7 @@ fn a_notice_names_only_the_objects_that_it_concerns() {
         "\ngroup/door: after the next `apply`, only nodes",
         "\ninstance/gone-0: the data is backed up",
         "`watches`",
+        "\ndeploy/wiki: from its next release on, it has only",
         "\nroute/bank: if its service is outside",
         "\ngroup/spot: its new machines are workers",
     ] {

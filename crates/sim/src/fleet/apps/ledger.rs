@@ -1,7 +1,7 @@
 //! The code and the variables that each app should have, from its users' commands alone. It reads no release.
 
 use super::VARIABLES;
-use regrow_model::app::CommitId;
+use regrow_model::app::ReleaseId;
 use regrow_model::{Name, Workload};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,8 +29,8 @@ pub(super) enum MigrationError {
 
 #[derive(Debug, Default)]
 pub(super) struct Ledger {
-    asked: BTreeMap<CommitId, UserChange>,
-    accepted: BTreeMap<CommitId, Content>,
+    asked: BTreeMap<ReleaseId, UserChange>,
+    accepted: BTreeMap<ReleaseId, Content>,
     current: BTreeMap<Name, Content>,
     migrations_begun: BTreeSet<u64>,
     migrations_done: BTreeSet<u64>,
@@ -62,16 +62,16 @@ impl Program {
 }
 
 impl Ledger {
-    pub(super) fn ask(&mut self, id: CommitId, change: UserChange) {
+    pub(super) fn ask(&mut self, id: ReleaseId, change: UserChange) {
         self.asked.insert(id, change);
     }
 
-    pub(super) fn code_of(&self, id: &CommitId) -> Option<u64> {
+    pub(super) fn code_of(&self, id: &ReleaseId) -> Option<u64> {
         if let UserChange::Code(code) = self.asked.get(id)? { Some(*code) } else { None }
     }
 
     /// The cluster says that an entry of the history is current. Returns its change if that is the first time.
-    pub(super) fn accept(&mut self, app: &Name, id: &CommitId) -> Option<&UserChange> {
+    pub(super) fn accept(&mut self, app: &Name, id: &ReleaseId) -> Option<&UserChange> {
         let current = self.current.entry(app.clone()).or_default();
         if let Some(earlier) = self.accepted.get(id) {
             current.clone_from(earlier);

@@ -10,7 +10,7 @@ use crate::timeline::BEGIN;
 use ledger::{Ledger, Program, UserChange};
 use regrow_app_planner::{Operation, Request, Upload, UploadSettings, next_to_build};
 use regrow_control::reconcile::Command;
-use regrow_model::app::{App, CommitId, CommitInfo, Phase, SettingsChange};
+use regrow_model::app::{App, CommitInfo, Phase, ReleaseId, SettingsChange};
 use regrow_model::key::{Change, Record};
 use regrow_model::spec::EnvironmentValue;
 use regrow_model::{Action, CauseId, Digest, InstanceId, Name, format};
@@ -191,7 +191,7 @@ impl Fleet<'_> {
     }
 
     fn ask_for(&mut self, app: &Name, change: UserChange) -> CommitInfo {
-        let id = CommitId::of_upload(Digest::of_json(&self.next_number()), &CauseId::new(self.timeline.now(), 0));
+        let id = ReleaseId::of_upload(Digest::of_json(&self.next_number()), &CauseId::new(self.timeline.now(), 0));
         let subject = format!("{change:?}");
         self.note(|| format!("--- {id} of {app}: {subject}"));
         self.apps_mut().ledger.ask(id.clone(), change);

@@ -110,7 +110,7 @@ impl<'a> AppBoundary<'a> {
     fn is_free(&self, domain: &Domain) -> bool {
         let wanted = self.app.wanted;
         // The administrator has chosen the zone of previews, which may have a wildcard.
-        if wanted.preview_of.is_some() && wanted.spec.domain.contains(domain) {
+        if wanted.preview_of.is_some() && wanted.domain().contains(domain) {
             return !self.other_domains.contains(domain);
         }
         let is_one_host = !domain.is_wildcard() && domain.can_have_certificate();

@@ -63,7 +63,7 @@ impl Deploy<'_> {
     /// The privileges that a preview may use. `None`: it is no preview. A branch cannot change them.
     pub(super) fn preview_privileges(self) -> Option<Privileges> {
         let parent = Deploy::of(self.view, self.wanted.preview_of.as_ref()?).ok();
-        let named = parent.and_then(|parent| parent.wanted.spec.previews.as_ref()?.allow.clone());
+        let named = parent.and_then(|parent| parent.wanted.git()?.previews.as_ref()?.allow.clone());
         Some(named.unwrap_or_default())
     }
 }

@@ -10,22 +10,22 @@ mod overlap;
 mod tests;
 
 use crate::decide::error::SourceError;
-use regrow_model::app::{CopyFiles, Tree, TreeEntry};
+use regrow_model::app::{CopyFiles, Tree, TreeEntry, WantedApp};
 use regrow_model::spec::{EnvironmentValue, Spec};
-use regrow_model::{Domain, desired};
+use regrow_model::Domain;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// `original`: the spec without the keys of `copies`; `spec`: with them; `named`: their paths.
 /// `default`: the copy's name below `apps_domain`.
 pub(super) fn make(
-    wanted: &desired::Deploy,
+    wanted: &WantedApp,
     default: Option<&Domain>,
     original: &Spec,
     named: &BTreeSet<String>,
     spec: &mut Spec,
     tree: &mut Tree,
 ) -> Result<(), SourceError> {
-    let Some((name, stage)) = wanted.spec.copy.as_ref().zip(wanted.stage()) else { return Ok(()) };
+    let Some((name, stage)) = wanted.copy().zip(wanted.stage()) else { return Ok(()) };
     let refuse = |overlap| SourceError::Overlap { overlap, stage: stage.to_owned() };
     overlap::check(original, spec).map_err(refuse)?;
     outside::check(original, spec, named).map_err(refuse)?;
@@ -35,10 +35,10 @@ pub(super) fn make(
     tree.entries.retain(|path, entry| matches!(entry, TreeEntry::Encrypted { .. }) || !files.withholds(path));
     spec.schedules.retain(|name, _| named.contains(&format!("schedules.{name}")));
     let given = match default {
-        Some(default) if wanted.spec.domain.is_empty() && domains::may_take(original, spec, default) => {
+        Some(default) if wanted.domain().is_empty() && domains::may_take(original, spec, default) => {
             std::slice::from_ref(default)
         }
-        Some(_) | None => &wanted.spec.domain,
+        Some(_) | None => wanted.domain(),
     };
     domains::replace(original, spec, given)?;
     let domain = given.first().map(|domain| ("REGROW_DOMAIN", domain.to_string()));

@@ -41,7 +41,7 @@ impl BuildSettings {
         let mut resolved = spec_files::take(&mut inputs, cache, &mut tree, read)?;
         sandbox::resolve(&inputs, &mut resolved.spec, &mut tree)?;
         built::check_sandboxed(&resolved.spec)?;
-        files::check_secrets(&inputs.wanted.spec, &resolved.definitions(), &tree)?;
+        files::check_secrets(&inputs.wanted, &resolved.definitions(), &tree)?;
         let spec = resolved.spec;
         let mut engines = BTreeMap::new();
         engines.extend(inputs.settings.databases.iter().map(|(name, database)| (name, database.engine())));
@@ -69,7 +69,7 @@ impl BuildSettings {
 /// The variables of an app that are not in its spec.
 pub(crate) fn variables_of(inputs: &ReleaseInputs) -> Variables {
     let mut variables = inputs.settings.variables.clone().unwrap_or_default();
-    variables.extend(inputs.wanted.spec.environment.clone());
+    variables.extend(inputs.wanted.environment().clone());
     variables
 }
 

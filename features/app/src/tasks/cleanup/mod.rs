@@ -21,8 +21,9 @@ use regrow_agent::Ticker;
 use regrow_api::AgentError;
 use regrow_app_planner::{Deploy, next_to_build};
 use regrow_control::reconcile::Reconciler;
+use regrow_model::app::WantedApp;
 use regrow_model::event::EventKind;
-use regrow_model::{Digest, Kind, Name, desired};
+use regrow_model::{Digest, Kind, Name};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -50,7 +51,7 @@ struct Needs {
     joined_at: SystemTime,
     leads: bool,
     has_docker: bool,
-    deploys: BTreeMap<Name, Arc<desired::Deploy>>,
+    deploys: BTreeMap<Name, Arc<WantedApp>>,
     /// The folders of the needed trees, and the paths of this node's instances.
     paths: Vec<PathBuf>,
     uploads: BTreeSet<(Name, Digest)>,
@@ -112,7 +113,7 @@ impl Needs {
         let mut building = BTreeSet::new();
         for deploy in Deploy::all(view) {
             paths.extend(deploy.needed_trees().into_iter().map(|id| PathBuf::from(deploy.wanted.tree_folder(id))));
-            if deploy.wanted.spec.build && next_to_build(deploy.state).is_some() {
+            if deploy.wanted.builds_commits() && next_to_build(deploy.state).is_some() {
                 building.insert(deploy.name.clone());
             }
         }

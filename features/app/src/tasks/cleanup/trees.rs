@@ -7,7 +7,8 @@ use crate::client::folder_list::{FolderList, entries};
 use crate::client::working_folders::WorkingFolders;
 use crate::context::Context;
 use crate::decide::retention::Retention;
-use regrow_model::{CauseId, Digest, Time, desired};
+use regrow_model::app::WantedApp;
+use regrow_model::{CauseId, Digest, Time};
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -18,7 +19,7 @@ use std::{fs, io};
 /// The plan for the folder of one deploy.
 struct FolderPlan {
     /// Of a deploy that is gone, only the folder is known.
-    deploy: Arc<desired::Deploy>,
+    deploy: Arc<WantedApp>,
     is_gone: bool,
     /// The trees whose images stay in Docker.
     loaded: Vec<Digest>,
@@ -60,7 +61,7 @@ pub(super) async fn clean(context: &Arc<Context>, needs: &Arc<Needs>, images: &m
 
 fn plans(context: &Context, needs: &Needs) -> Vec<FolderPlan> {
     let working_folders = LazyCell::new(WorkingFolders::read);
-    let plan = |deploy: Arc<desired::Deploy>, is_gone: bool| {
+    let plan = |deploy: Arc<WantedApp>, is_gone: bool| {
         let all = by_last_use(&deploy.folder);
         let paths: Vec<&PathBuf> = needs.paths.iter().filter(|path| path.starts_with(&deploy.folder)).collect();
         let mut unused = all.clone();
@@ -82,7 +83,7 @@ fn plans(context: &Context, needs: &Needs) -> Vec<FolderPlan> {
     };
     let mut plans: Vec<FolderPlan> = needs.deploys.values().map(|deploy| plan(deploy.clone(), false)).collect();
     for folder in folders_without_deploy(context, needs) {
-        plans.push(plan(Arc::new(desired::Deploy::of_folder(&folder, CauseId::new(Time(0), 0))), true));
+        plans.push(plan(Arc::new(WantedApp::of_folder(&folder, CauseId::new(Time(0), 0))), true));
     }
     plans
 }

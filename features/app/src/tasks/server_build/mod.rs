@@ -31,7 +31,7 @@ use log::BuildLog;
 use order::BuildOrder;
 use regrow_app_planner::ReleaseInputs;
 use regrow_detect::BuildPlan;
-use regrow_model::app::{CommitId, Tree};
+use regrow_model::app::{ReleaseId, Tree};
 
 /// The end of a failed build's output that its verdict shows, bytes.
 const TAIL_BYTES_MAX: usize = 1_200;
@@ -40,7 +40,7 @@ const TAIL_BYTES_MAX: usize = 1_200;
 pub async fn of_commit(
     context: &Context,
     inputs: &ReleaseInputs,
-    commit: &CommitId,
+    commit: &ReleaseId,
     tree: Tree,
 ) -> Result<Tree, FailedBuild> {
     if !tree.entries.contains_key(BuildPlan::FILE) {

@@ -16,7 +16,7 @@ pub(super) struct OriginalApp<'a> {
 
 impl<'a> OriginalApp<'a> {
     pub(super) fn of(view: &'a View, copy: &Name, app: &'a Name) -> Result<OriginalApp<'a>, BackupError> {
-        let prefix = App::of(view, copy).filter(|copy| copy.wanted.spec.copy.is_some()).map(App::prefix);
+        let prefix = App::of(view, copy).filter(|copy| copy.wanted.copy().is_some()).map(App::prefix);
         match prefix.filter(|prefix| prefix.app() == app.as_str()) {
             Some(prefix) => Ok(OriginalApp { app, prefix }),
             None => Err(BackupError::NoCopy { copy: copy.clone(), original: app.clone() }),
