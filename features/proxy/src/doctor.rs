@@ -69,6 +69,6 @@ async fn check(view: &View, issuers: &Issuers<'_>, domain: &Domain) -> Finding {
     match tokio::time::timeout(CHECK_MAX, finding).await {
         Ok(Ok(finding)) => finding,
         Ok(Err(error)) => Finding::problem(format!("{domain}: {error}")),
-        Err(_) => Finding::problem(format!("{domain}: DNS does not answer")),
+        Err(_) => Finding::problem(format!("{domain}: DNS or the server does not answer in time")),
     }
 }

@@ -71,9 +71,10 @@ impl DoctorApi {
 
     async fn check_here(&self, at: Addressee) -> Result<Vec<Finding>, AgentError> {
         let all = self.prober.peers().await?;
-        let (machine, docker) = tokio::join!(self.check_machine(&all), self.check_docker(at));
+        let features = join_all(self.features.iter().map(|findings| findings()));
+        let (machine, features, docker) = tokio::join!(self.check_machine(&all), features, self.check_docker(at));
         let reported = self.agent.report(|it| node::reported(&it.view, &it.node, now())).await?;
-        Ok([machine?, reported, docker?].concat())
+        Ok([machine?, reported, features.concat(), docker?].concat())
     }
 
     /// The checks whose problems no other part of the agent reports. `all`: the peers to probe.
@@ -97,7 +98,6 @@ impl DoctorApi {
             ))
         }));
         findings.extend(self.agent.report(|it| node::judge(&it.view, &it.node)).await?);
-        findings.extend(join_all(self.features.iter().map(|findings| findings())).await.into_iter().flatten());
         findings.extend(self.check_tasks());
         Ok(findings)
     }

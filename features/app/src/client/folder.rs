@@ -12,8 +12,8 @@
 
 use super::folder_list::entries;
 use super::{FileError, cannot};
-use regrow_model::app::{Tree, TreeEntry, WantedApp};
 use regrow_model::Digest;
+use regrow_model::app::{Tree, TreeEntry, WantedApp};
 use regrow_node::data::LinkedFile;
 use regrow_node::release::{DECRYPTED_MODE, Stamp, Stamps};
 use regrow_node::sandbox::{BuiltLayers, Layer, LinkPolicy};

@@ -4,8 +4,8 @@ use crate::client::FileError;
 use crate::client::image_archive::ImageArchive;
 use crate::client::pipe;
 use crate::context::Context;
-use regrow_model::app::{BuiltImage, WantedApp};
 use regrow_model::Digest;
+use regrow_model::app::{BuiltImage, WantedApp};
 use std::path::PathBuf;
 
 /// Loads the images of a tree that Docker does not have. A node without Docker runs no containers.

@@ -10,9 +10,9 @@ mod overlap;
 mod tests;
 
 use crate::decide::error::SourceError;
+use regrow_model::Domain;
 use regrow_model::app::{CopyFiles, Tree, TreeEntry, WantedApp};
 use regrow_model::spec::{EnvironmentValue, Spec};
-use regrow_model::Domain;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// `original`: the spec without the keys of `copies`; `spec`: with them; `named`: their paths.
