@@ -335,9 +335,23 @@ fn parse_machines(texts: &[String]) -> Result<Vec<NodeRequest>, Failure> {
 
 fn parse_machine(text: &str) -> Result<(Option<Name>, SshHost), MachineArgumentError> {
     let (name, host) = match text.split_once('=') {
-        Some((name, host)) => (Some(Name::new(name)?), host),
-        None => (None, text),
+        // After a colon, the sign is part of a password.
+        Some((name, host)) if !name.contains(':') => (Some(Name::new(name)?), host),
+        Some(_) | None => (None, text),
     };
     let host = host.parse().map_err(MachineArgumentError::Host)?;
     Ok((name, host))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_error_repeats_no_part_of_a_password() {
+        for text in ["root:hunter=2@n1", "n1=root:hunter=2@n1"] {
+            let error = parse_machine(text).map(drop).expect_err("a password is refused").to_string();
+            assert!(!error.contains("hunter"), "{error}");
+        }
+    }
 }
