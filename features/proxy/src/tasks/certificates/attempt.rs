@@ -38,8 +38,8 @@ pub(super) struct Attempt<'a> {
 #[derive(Debug, thiserror::Error)]
 enum OwnCertificateError {
     /// The secret with the chain or with the key cannot be read.
-    #[error("{0}")]
-    Unreadable(String),
+    #[error("{why}")]
+    Unreadable { secret: Name, why: String },
     #[error(transparent)]
     Invalid(#[from] X509Error),
     #[error("the certificate in secret/{secret} ended {}", not_after.utc())]
@@ -109,7 +109,11 @@ impl<'a> Attempt<'a> {
             Issuer::Acme(_) => self.by_acme(issuer).await?,
             Issuer::Cluster => self.by_local_authority().await?,
             Issuer::Secrets([(chain, _), (key, _)]) => {
-                let hint = |error| Failure::NotReady(format!("{error}; replace it with `regrow secret set {chain}`"));
+                let hint = |error| {
+                    let secret =
+                        if let OwnCertificateError::Unreadable { secret, .. } = &error { secret } else { chain };
+                    Failure::NotReady(format!("{error}; replace it with `regrow secret set {secret}`"))
+                };
                 self.by_secrets(issuer, chain, key).await.map_err(hint)?
             }
         };
@@ -122,8 +126,12 @@ impl<'a> Attempt<'a> {
 
     async fn by_secrets(&self, issuer: &Issuer, chain: &Name, key: &Name) -> Result<Checked, OwnCertificateError> {
         let [source, key_source] = [chain, key].map(|name| format!("secret/{name}"));
-        let chain_pem = self.agent.secret(chain).await.map_err(OwnCertificateError::Unreadable)?;
-        let key_pem = self.agent.secret(key).await.map_err(OwnCertificateError::Unreadable)?;
+        let read = async |secret: &Name| {
+            let value = self.agent.secret(secret).await;
+            value.map_err(|why| OwnCertificateError::Unreadable { secret: secret.clone(), why })
+        };
+        let chain_pem = read(chain).await?;
+        let key_pem = read(key).await?;
         let checked = x509::check(self.domain, chain_pem.expose(), &key_pem, [&source, &key_source])?;
         let Checked { not_before, not_after, .. } = checked;
         let is_in_use = self.record.issued.as_ref().is_some_and(|issued| issued.issuer == *issuer);

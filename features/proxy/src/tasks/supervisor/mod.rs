@@ -323,7 +323,10 @@ impl Supervisor {
             let mut rotation = Rotation::new(worker.pid, &self.loaded, &sockets.stats(None).await?, now());
             self.proxy.follow_catalog(&mut rotation, sockets).await?;
             *known = Some(rotation);
-            self.proxy.read_traffic().await?;
+            // A full disk can keep the counters from being saved, and the new worker serves all the same.
+            if let Err(error) = self.proxy.read_traffic().await {
+                tracing::debug!("cannot read the traffic of the new worker: {error}");
+            }
         }
         Ok(())
     }
