@@ -122,7 +122,7 @@ impl<'a> Text<'a> {
         let is_der = bytes.starts_with(&[0x30]);
         let text = match decode_exact(bytes.clone()) {
             Ok(text) => text,
-            Err(why @ (EncodingError::Utf16 | EncodingError::Utf32)) if !is_der => {
+            Err(why @ EncodingError::Binary { line: 1 }) if !is_der => {
                 return Err(FileError::Encoding { path: path.to_owned(), why }.into());
             }
             // Around the certificates there may be names in any encoding.

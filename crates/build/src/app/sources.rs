@@ -44,12 +44,7 @@ impl<'a> SourceFiles<'a> {
         if file.metadata()?.len() > TEXT_BYTES_MAX {
             return Err(io::Error::other(format!("it is larger than {}", regrow_text::size(TEXT_BYTES_MAX))));
         }
-        let bytes = std::fs::read(&file)?;
-        // pip reads what `pip freeze >` writes in PowerShell.
-        if let Some(wide) = bytes.strip_prefix(b"\xff\xfe").filter(|_| path.contains("requirements")) {
-            return Ok(String::from_utf16le_lossy(wide).replace("\r\n", "\n"));
-        }
-        regrow_text::decode(bytes).map_err(io::Error::other)
+        regrow_text::decode(std::fs::read(&file)?).map_err(io::Error::other)
     }
 }
 
