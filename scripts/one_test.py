@@ -39,7 +39,7 @@ def targets() -> Iterator[Target]:
 
 
 def tests(target: Target) -> Iterator[tuple[str, bool]]:
-    """The names of a program's tests, such as `features::group::tests::scales_up`, and whether each is only for soak."""
+    """The names of a program's tests, such as `group::tests::scales_up`, and whether each is only for soak."""
     for path in target.root.parent.rglob("*.rs"):
         parts = () if path == target.root else path.relative_to(target.root.parent).with_suffix("").parts
         modules = [part for part in parts if part != "mod"]
