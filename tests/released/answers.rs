@@ -61,13 +61,14 @@ const FREE: [&str; 18] = [
 ];
 
 /// The ends of the differences that users gain from. Each has an upgrade step in the changelog.
-const INTENDED: [&str; 6] = [
+const INTENDED: [&str; 7] = [
     r#"process.user was null and is "unprivileged""#,
     r#"and `sandbox: false` keeps it so"]"#,
     r#"and `--sandbox=false` keeps it so"]"#,
     r#"blog","verb":"update","fields":["buffer: (default) → requests","forwarded_headers: (default) → full"]}]"#,
     r#"-web","verb":"update","fields":["buffer: (default) → requests","forwarded_headers: (default) → full"]}]"#,
     r#"deploy -C wiki --json.answer[0].verdict was "unchanged" and is "deployed""#,
+    r#""drift":"report","revert_after":"10m","secrets":["*"]}"#,
 ];
 
 /// What stands in a recording for a value that differs from run to run.

@@ -1,6 +1,6 @@
 //! Writes the regular backups of the store that are due on this node.
 //!
-//! `control::features::backup` decides when and where. The result goes to the loop, which records it.
+//! `control::backup` decides when and where. The result goes to the loop, which records it.
 
 use super::Agent;
 use crate::background::{Task, Ticker};

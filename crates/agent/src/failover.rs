@@ -1,5 +1,5 @@
 //! Revokes the leases of nodes that have failed beyond doubt, and defends this node's own.
-//! `control::features::member::failover` has the rules.
+//! `scheduler::member::failover` has the rules.
 
 use crate::record_store::Lease;
 use crate::{Agent, Memo, Task, Ticker};

@@ -1,6 +1,6 @@
 //! Repairs the keys that list the members that are alive, when other clients have changed them.
 //!
-//! **Flow.** The planner writes a member's key together with its record (`control::features::member`). Any client with
+//! **Flow.** The planner writes a member's key together with its record (`scheduler::member`). Any client with
 //! permission for users' keys can change it, and add others. So one agent, the first by name among those alive,
 //! compares the keys with the records at one revision, each [`PERIOD`]. Members whose names are not a [`Name`], such as
 //! Serf's `web1.example.com`, have no record. Only this module writes their keys, from gossip.

@@ -1,6 +1,6 @@
 //! The changes that applying a spec makes.
 
-use crate::{Difference, Verb};
+use crate::difference::{Difference, Verb};
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
 use regrow_model::{CauseId, Key, Recorded, Ref};

@@ -1,12 +1,8 @@
 //! The warnings about data in a plan.
 
-use crate::Difference;
 use regrow_model::{InstanceId, Name};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-
-/// Risks that a refusal names.
-const NAMED_MAX: usize = 5;
 
 /// An effect of a change on data that its author may not intend.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error, JsonSchema)]
@@ -67,10 +63,6 @@ pub enum DataRisk {
     New { new: Box<DataRisk> },
 }
 
-/// A change would start an instance without its current data. Nothing was changed.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Unconfirmed(Vec<DataRisk>);
-
 impl DataRisk {
     /// Whether data is left behind.
     pub fn orphans_data(&self) -> bool {
@@ -83,7 +75,7 @@ impl DataRisk {
     }
 
     /// Whether a script must confirm it too. Scripts have always removed groups without a confirmation.
-    fn needs_confirmation(&self) -> bool {
+    pub(crate) fn needs_confirmation(&self) -> bool {
         match self {
             DataRisk::Replaced { .. }
             | DataRisk::Unused { .. }
@@ -100,45 +92,5 @@ impl DataRisk {
             | DataRisk::Split { .. }
             | DataRisk::SplitBetweenGroups { .. } => false,
         }
-    }
-}
-
-impl Unconfirmed {
-    /// Refuses a plan that needs a confirmation.
-    pub fn check(differences: &[Difference]) -> Result<(), Unconfirmed> {
-        let all = differences.iter().flat_map(|difference| &difference.data_risks);
-        let risks: Vec<DataRisk> = all.filter(|risk| risk.needs_confirmation()).cloned().collect();
-        if risks.is_empty() { Ok(()) } else { Err(Unconfirmed(risks)) }
-    }
-
-    /// It follows "it would".
-    pub fn effect(&self) -> &'static str {
-        if self.leaves_data_behind() { "orphan data" } else { "put data at risk" }
-    }
-
-    /// What the user can do.
-    pub fn advice(&self) -> &'static str {
-        if self.leaves_data_behind() {
-            "to keep the data, name the same path or volume again; to go on without it, add --orphan-data"
-        } else {
-            "to accept that, add --orphan-data"
-        }
-    }
-
-    fn leaves_data_behind(&self) -> bool {
-        self.0.iter().any(|risk| !matches!(risk, DataRisk::New { .. }))
-    }
-}
-
-/// Each risk on an indented line of its own, after a line break.
-impl std::fmt::Display for Unconfirmed {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        for risk in self.0.iter().take(NAMED_MAX) {
-            write!(f, "\n  {risk}")?;
-        }
-        if self.0.len() > NAMED_MAX {
-            write!(f, "\n  and {} more", self.0.len() - NAMED_MAX)?;
-        }
-        Ok(())
     }
 }

@@ -1,6 +1,7 @@
 //! From the definition of one object to its record.
 
-use crate::{Applied, Difference};
+use crate::applied::Applied;
+use crate::difference::Difference;
 use regrow_model::definition::SpecFolder;
 use regrow_model::desired::Source;
 use regrow_model::key::Record;

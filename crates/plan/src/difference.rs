@@ -1,6 +1,7 @@
 //! What a change of the spec changes, field by field, for people.
 
-use crate::{DataRisk, Protection};
+use crate::data_risk::DataRisk;
+use crate::protection::Protection;
 use regrow_model::Ref;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

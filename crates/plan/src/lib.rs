@@ -11,12 +11,14 @@ mod protection;
 mod resolved;
 mod step;
 mod transaction;
+mod unconfirmed;
 
 pub use applied::Applied;
-pub use data_risk::{DataRisk, Unconfirmed};
+pub use data_risk::DataRisk;
 pub use define::{keep_folder, pinned, pins};
 pub use difference::{Difference, Verb};
 pub use protection::Protection;
 pub use resolved::Resolved;
 pub use step::{cluster_ref, record, span};
 pub use transaction::{StoreChange, Transaction};
+pub use unconfirmed::Unconfirmed;

@@ -285,7 +285,7 @@ fn the_code_of_apps_and_clusters_has_typed_errors() {
     let folders = crates.into_iter().chain(planners()).map(|krate| folder(&krate).join("src"));
     for folder in folders.chain([root().join("crates/model/src/app")]) {
         for (place, line) in code_lines(&folder) {
-            let without_maps = line.replace("Map<String, String>", "");
+            let without_maps = line.replace("Map<String, String>", "").replace("Map<Name, String>", "");
             assert!(
                 !(without_maps.contains("Result<") && without_maps.contains(", String>")),
                 "{place}: use an error type"

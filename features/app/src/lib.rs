@@ -1,4 +1,4 @@
-//! Apps: their commands, `/api/apps`, and the work of releases that needs files or the network. `control::features::app` decides.
+//! Apps: their commands, `/api/apps`, and the work of releases that needs files or the network. `app_planner` decides.
 //!
 //! For each app the leader runs `builder`. Every node runs `checkout` and `cleanup`. They do not wait for each other. Each
 //! reads the records and submits what it found, so it can be stopped at any time.

@@ -1,6 +1,6 @@
 //! Backups of the instances' data with restic, and moves of that data: `regrow backup`, and `--with-data`.
 //!
-//! **Flow.** `control::features::data_backup` decides. The leader's task turns each step into orders (`order`) for the
+//! **Flow.** `backup_planner` decides. The leader's task turns each step into orders (`order`) for the
 //! nodes. A node runs restic in a [`helper`] process, against a repository at the target or on a control node (`api::repositories`).
 //!
 //! **Guarantees.** An order ends with its connection, and can be repeated. A worker gets the password of its own repositories

@@ -1,6 +1,6 @@
 //! The databases of apps: PostgreSQL with Patroni and pgBackRest, and Valkey with Sentinel.
 //!
-//! **Flow.** `control::features::database` turns a database into groups of a release, and [`DatabaseInstaller`] installs their programs.
+//! **Flow.** `database_planner` turns a database into groups of a release, and [`DatabaseInstaller`] installs their programs.
 //! Each instance runs the [`manager`], which configures those programs and starts them. The leader's task and the managers
 //! talk through keys in the store (`decide::keys`). `regrow db` runs a further manager in the sandbox of the primary.
 //!

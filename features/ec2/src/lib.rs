@@ -1,4 +1,4 @@
-//! The work of groups of machines that needs the network. `control::features::machines` decides.
+//! The work of groups of machines that needs the network. `ec2_planner::machines` decides.
 //!
 //! The leader runs a task for each `group`. Each spot instance reads its own `notices`.
 

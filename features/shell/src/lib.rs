@@ -2,7 +2,7 @@
 //! use it too.
 //!
 //! **Flow.** The command sends one request whose body and response are streams of frames. The agent chooses a node
-//! (`control::features::group::one_off`), and starts the command (`node::one_off`) or passes the frames on to that node's agent.
+//! (`scheduler::group::one_off`), and starts the command (`node::one_off`) or passes the frames on to that node's agent.
 //!
 //! **Guarantees.** The command is killed when its client is gone or silent, or its credentials end. Neither side keeps more
 //! than a window of input or output. Design: `docs/design/0071-shell.md`.

@@ -2,8 +2,7 @@
 
 use super::*;
 use regrow_model::event::EventKind;
-use regrow_model::key::Change;
-use regrow_model::key::Record;
+use regrow_model::key::{Change, Record};
 use regrow_model::{CauseId, Event, EventId, InstanceId, Peer, Ref, Revision, observed};
 use regrow_scheduler::world::{Fate, World, id, name};
 use serde_json::json;

@@ -1,4 +1,4 @@
-//! The data of instances on this node: checked, created, marked and measured. `control::features::data` decides.
+//! The data of instances on this node: checked, created, marked and measured. `scheduler::data` decides.
 
 mod create;
 mod inspect;

@@ -28,14 +28,11 @@ mod withdrawal;
 
 pub use confirm::confirm;
 pub use doubt::FailedShare;
-pub use other_store::OTHER_STORE;
-pub use other_store::on_other_store;
+pub use other_store::{OTHER_STORE, on_other_store};
 pub use verdict::plan;
-pub use withdrawal::leftovers;
-pub use withdrawal::{unlist, withdraw};
+pub use withdrawal::{ENDPOINTS_AT_ONCE, FRESH, leftovers, unlist, withdraw};
 
 use std::time::Duration;
-pub use withdrawal::{ENDPOINTS_AT_ONCE, FRESH};
 
 /// How long each node leaves a verdict to the one before it; the leader comes first and waits for nobody.
 pub const TURN: Duration = Duration::from_millis(200);

@@ -1,9 +1,7 @@
 //! Refuses names that lead nowhere, and changes of the private network that would cut instances off.
 
 use super::links::Addresses;
-use regrow_model::app::Release;
-use regrow_model::app::owner;
-use regrow_model::app::stays;
+use regrow_model::app::{Release, owner, stays};
 use regrow_model::limits::NAMED_INSTANCES_MAX;
 use regrow_model::spec::{AddressRange, Group, LinkVariable, NodeNetwork};
 use regrow_model::{Definition, InstanceId, Kind, Name, Ref, View};

@@ -15,20 +15,16 @@ mod status;
 mod tests;
 mod tunnels;
 
-pub use check::NetworkError;
-pub use check::{check_release, check_spec};
-pub use default::make_default;
-pub use default::proposed_default;
+pub use check::{NetworkError, check_release, check_spec};
+pub use default::{make_default, proposed_default};
 pub use hosts::footprint;
 pub use links::Addresses;
 pub use routing::{InstanceTarget, NodeRouting};
 pub(crate) use sandboxes::has_closed_ports;
-pub use sandboxes::is_on_loopback;
-pub use sandboxes::{InstancePort, NodeSandboxes};
+pub use sandboxes::{InstancePort, NodeSandboxes, is_on_loopback};
 pub use snapshot::NetworkSnapshot;
 pub use status::{TunnelHealth, TunnelStatus, statuses};
-pub use tunnels::public_address;
-pub use tunnels::{plan, report};
+pub use tunnels::{plan, public_address, report};
 
 use regrow_model::desired::Assignment;
 use regrow_model::spec::{NetworkSection, NodeNetwork};

@@ -18,8 +18,7 @@ pub mod role;
 mod target;
 
 pub use health::{Checked, Health};
-pub use target::TargetCache;
-pub use target::targets;
+pub use target::{TargetCache, targets};
 
 #[cfg(test)]
 mod tests;

@@ -2,11 +2,10 @@
 
 use crate::release_files::folder_of;
 use regrow_model::app::{self, App, StartChecks};
-use regrow_model::format;
 use regrow_model::observed::{Endpoint, EndpointState, Phase};
 use regrow_model::plan::CheckTarget;
 use regrow_model::spec::CheckKind;
-use regrow_model::{Handle, InstanceId, Key, Kind, Name, Ref, View, Workload, desired, observed};
+use regrow_model::{Handle, InstanceId, Key, Kind, Name, Ref, View, Workload, desired, format, observed};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The [`targets`] of one node. A change costs only the instances that it concerns.

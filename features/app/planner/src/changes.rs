@@ -4,8 +4,7 @@
 use super::deploy::Deploy;
 use super::error::ReleaseError;
 use regrow_database_planner as database;
-use regrow_model::app::owner;
-use regrow_model::app::{App, Current, DeployState, Release, Source, UsedFiles};
+use regrow_model::app::{App, Current, DeployState, Release, Source, UsedFiles, owner};
 use regrow_model::key::{Change, Record};
 use regrow_model::{CauseId, Name, Ref, Time, View, desired, observed};
 use regrow_plan::{Applied, Difference, Verb};

@@ -3,8 +3,7 @@
 use super::deploy::Deploy;
 use super::edit::Edit;
 use super::nodes;
-use regrow_model::app::App;
-use regrow_model::app::{Release, ReleaseObject, Rollout};
+use regrow_model::app::{App, Release, ReleaseObject, Rollout};
 use regrow_model::{Definition, Kind, Ref, View};
 use regrow_scheduler::data;
 use std::collections::BTreeSet;

@@ -2,8 +2,7 @@
 
 use super::deploy::Deploy;
 use crate::DeployError;
-use regrow_model::app::Release;
-use regrow_model::app::secret_of;
+use regrow_model::app::{Release, secret_of};
 use regrow_model::key::{Change, Record};
 use regrow_model::limits::VARIABLES_BYTES_MAX;
 use regrow_model::sandbox::user_id;

@@ -5,9 +5,7 @@
 use super::deploy::Deploy;
 use super::edit::Edit;
 use super::settings;
-use regrow_model::app::ReleaseId;
-use regrow_model::app::owner;
-use regrow_model::app::{App, WantedApp};
+use regrow_model::app::{App, ReleaseId, WantedApp, owner};
 use regrow_model::event::EventKind;
 use regrow_model::key::{Change, Record};
 use regrow_model::spec::Previews;

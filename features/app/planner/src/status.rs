@@ -5,9 +5,8 @@ use super::health::{self, Health};
 use super::step::Step;
 use super::{history, variables};
 use regrow_database_planner::{DatabaseInstallation, DatabaseStatus};
-use regrow_model::app::App;
 use regrow_model::app::{
-    Commit, Fingerprint, Phase, Prefix, Project, ReleaseId, Rollout, SandboxChoice, Source, Verdict,
+    App, Commit, Fingerprint, Phase, Prefix, Project, ReleaseId, Rollout, SandboxChoice, Source, Verdict,
 };
 use regrow_model::database::archive_group;
 use regrow_model::{Domain, InstanceId, Kind, Name, Ref, Revision, Time, format};

@@ -29,7 +29,8 @@ pub use error::BackupError;
 pub use repository::{Relay, may_use_repository};
 pub use request::Request;
 pub use selection::Selection;
-pub use status::{BackupListing, BackupState, DataBackupStatus, is_failing, listing};
-pub use status::{cluster_state, explained, statuses};
+pub use status::{
+    BackupListing, BackupState, DataBackupStatus, cluster_state, explained, is_failing, listing, statuses,
+};
 pub use stop::StopProgress;
 pub use work::StepDetails;

@@ -14,10 +14,8 @@ mod request;
 mod status;
 
 pub use attach::{attach, check_used, detach};
-pub use declare::follow_spec;
-pub use declare::{change, inherit};
+pub use declare::{change, follow_spec, inherit};
 pub use error::DatabaseError;
 pub use objects::is_part;
 pub use request::{Registration, Request};
-pub use status::{DatabaseInstallation, DatabaseStatus};
-pub use status::{explained, statuses};
+pub use status::{DatabaseInstallation, DatabaseStatus, explained, statuses};

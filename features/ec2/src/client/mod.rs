@@ -1,5 +1,5 @@
 //! The calls of EC2 and its load balancers that groups of machines and address pools need. Each function makes the calls that
-//! it names once; `control::features::machines` decides when to repeat them.
+//! it names once; `ec2_planner::machines` decides when to repeat them.
 //!
 //! Source: the API references of EC2, version 2016-11-15, and of Elastic Load Balancing, version 2015-12-01.
 

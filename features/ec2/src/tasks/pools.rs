@@ -1,4 +1,4 @@
-//! On the leader, keeps EC2's elastic IPs in line with the claims of pools. `control::features::pool` decides.
+//! On the leader, keeps EC2's elastic IPs in line with the claims of pools. `ec2_planner::pool` decides.
 
 use crate::client::Ec2;
 use regrow_agent::{Agent, Ticker};

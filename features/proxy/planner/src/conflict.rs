@@ -1,9 +1,7 @@
 //! Routes come from the cluster's spec and from each deploy. None may take the traffic of another.
 
 use super::RouteError;
-use regrow_model::app::Release;
-use regrow_model::app::owner;
-use regrow_model::app::stays;
+use regrow_model::app::{Release, owner, stays};
 use regrow_model::spec::{Proxy, Route, RouteMatch};
 use regrow_model::{Definition, Kind, Name, Ref, View};
 use regrow_plan::Resolved;

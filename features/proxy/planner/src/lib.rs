@@ -12,8 +12,9 @@ mod visitors;
 pub use certificate::{Issuers, covering_wildcard, issuers, served_certificate};
 pub use conflict::{check_release, check_spec};
 pub use request::{Request, RouteError};
-pub use status::only_awaits_dns;
-pub use status::{CertificateStatus, ProxyStatus, RouteState, RouteStatus, problems, proxies, statuses};
+pub use status::{
+    CertificateStatus, ProxyStatus, RouteState, RouteStatus, only_awaits_dns, problems, proxies, statuses,
+};
 pub use visitors::remaining_visitors;
 
 use regrow_model::spec::Spec;

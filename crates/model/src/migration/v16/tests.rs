@@ -73,7 +73,7 @@ fn the_values_of_an_environment_file_become_variables() {
     ] {
         assert_eq!(json!(settings(&records, key, path).variables), *expected, "{key}");
     }
-    assert_eq!(records["/regrow/desired/deploy/shop"]["spec"], json!({}));
+    assert_eq!(records["/regrow/desired/deploy/shop"]["spec"], Value::Null);
     assert_eq!(records["/regrow/desired/deploy/blog"], store()["/regrow/desired/deploy/blog"]);
 }
 

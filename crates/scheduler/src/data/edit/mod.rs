@@ -4,8 +4,7 @@
 mod checks;
 
 use crate::workload::{data_locations, reaches};
-use regrow_model::app::App;
-use regrow_model::app::{AppSettings, RemovedApp};
+use regrow_model::app::{App, AppSettings, RemovedApp};
 use regrow_model::data::DataState;
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};

@@ -1,7 +1,6 @@
 //! Shows what becomes of the dead, of crash loops, and of processes that live and fail their checks.
 
-use crate::world::name;
-use crate::world::{Fate, World, id, lines};
+use crate::world::{Fate, World, id, lines, name};
 use regrow_model::desired::Assignment;
 use regrow_model::event::EventKind;
 use regrow_model::key::{Key, Record};

@@ -18,12 +18,9 @@ mod tests;
 pub use edit::spec_of;
 pub use elastic::{ElasticIp, Step, Survey, steps};
 pub use error::PoolError;
-pub use floating::floating;
-pub use floating::floating_addresses;
-pub use floating::pending_move;
+pub use floating::{floating, floating_addresses, pending_move};
 pub use request::Request;
-pub use status::statuses;
-pub use status::{AddressStatus, PoolStatus};
+pub use status::{AddressStatus, PoolStatus, statuses};
 
 use edit::Edit;
 use regrow_model::key::Change;

@@ -1,10 +1,9 @@
 //! The addresses to which the domains should point.
 
 use regrow_ec2_planner::pool;
-use regrow_model::is_private_address;
 use regrow_model::proxy::DnsName;
 use regrow_model::spec::{DnsProvider, Proxy, PublicDns};
-use regrow_model::{Digest, Name, View};
+use regrow_model::{Digest, Name, View, is_private_address};
 use regrow_scheduler::network;
 use regrow_scheduler::proxies::{Readiness, lost_nodes, readiness, settings};
 use serde::Serialize;
