@@ -6,7 +6,8 @@ mount -t tmpfs tmpfs /dev/shm
 
 route() { echo "{cluster: prod, routes: {site: {https: off, $1}}}" >work/regrow.yaml; }
 start_forge
-agent 1
+regrow secret new-key master.key
+agent 1 --master-key master.key
 follow 'git: "http://10.77.0.2:3000/team/shop.git", token: {file: token}'
 sed -i 's/^{/&routes: {own: {domain: own.test, https: off, maintenance: mine}}, /' regrow.yaml
 regrow apply
