@@ -2,6 +2,7 @@
 
 use super::leave::put;
 use crate::roster::Roster;
+use regrow_model::database::archive_group;
 use regrow_model::desired::{Assignment, Goal, Halt};
 use regrow_model::plan::{Disruption, Held, Rule};
 use regrow_model::{Kind, Name, Plan, Ref, Time, View};
@@ -72,6 +73,10 @@ fn depths(view: &View) -> BTreeMap<&Name, usize> {
             };
             before.extend(services.iter().filter_map(|service| by_service.get(service)).flatten());
             before.extend((object.kind == Kind::Group).then_some(&object.name));
+        }
+        // PostgreSQL starts without its archive, but sends it the last part of its log when it stops.
+        if group.spec.is_managed() {
+            before.extend(view.groups.get_key_value(&archive_group(name)).map(|(archive, _)| archive));
         }
         before.retain(|other| *other != name && view.groups.contains_key(*other));
         open.insert(name, before.len());

@@ -211,6 +211,22 @@ fn everything_stops_in_order() {
 }
 
 #[test]
+fn a_database_stops_before_its_archive() {
+    let mut world = World::new();
+    for group in ["db", "db-archive"] {
+        let sandbox = json!({"name": "db", "folder": "/srv/shop", "is_managed": true});
+        world.group(group, json!({"service": null, "size": 1, "app_sandbox": sandbox}));
+    }
+    world.settle();
+    world.halt();
+    assert_eq!(
+        lines(&world.plan()),
+        "record instance/db-0: stop db-0: everything is stopping (disrupts)\n\
+         held group/db-archive: stop group db-archive [after] group db stops before it\n"
+    );
+}
+
+#[test]
 fn the_start_after_a_halt_keeps_its_order_and_a_change_of_one_does_not_wait() {
     let mut world = World::web(json!({}));
     let proxy = |program| json!({"service": null, "size": 1, "command": [program], "after": ["group/web"]});
