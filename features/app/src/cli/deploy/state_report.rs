@@ -38,7 +38,7 @@ pub(super) fn show(
     let names = |group: &Name| [group.to_string(), format!("{}-{group}", folder.app)];
     let is_running = |group: &Name| names(group).iter().any(|name| current.sizes.contains_key(name));
     if let Some([finding, remedy]) = state.new_volume_without_backup(is_running) {
-        return Err(Failure::usage(format!("{}\n  {}", plain(&finding), plain(&remedy))));
+        return Err(Failure::usage(format!("{}; nothing was deployed\n  {}", plain(&finding), plain(&remedy))));
     }
     for [finding, remedy] in state.warnings() {
         say(format!("warning: {}\n  {}", plain(&finding), plain(&remedy)));
