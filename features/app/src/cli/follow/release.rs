@@ -136,7 +136,7 @@ fn unreachable_site(url: &str, error: &str, route: Option<&RouteStatus>) -> Stri
     let why = match route.problems.first() {
         Some(problem) => problem,
         None if route.state == RouteState::Starting => "its certificate has not come yet",
-        None => return format!("{url} does not serve: {error}\nthe release stays; repair the app, and deploy again"),
+        None => return format!("{url} does not serve: {error}\nthe release stays"),
     };
     format!(
         "{url} does not serve: {why}\nthe release stays, and Regrow keeps trying; see `regrow explain route/{}`",
