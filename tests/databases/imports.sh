@@ -62,7 +62,7 @@ soon is "$EXPECTED" answers
 
 echo '--- a server on the internet must prove who it is'
 inside 2 ip route add $ON_INTERNET via 10.77.0.1
-export FAR=${ADMIN/10.77.0.1/$ON_INTERNET}?sslmode=require
+export FAR="${ADMIN/10.77.0.1/$ON_INTERNET}?sslmode=require"
 has 'certificate.*--insecure' exits 1 regrow db import --from-env FAR --old-role web --yes
 regrow db import --from-env FAR --old-role web --insecure --yes
 soon is "$EXPECTED" answers

@@ -16,7 +16,6 @@ use crate::client::haproxy::{
 };
 use crate::decide::config::{Config, DATA_PREFIX, Links, Map};
 use crate::decide::rotation::Rotation;
-use crate::tasks::traffic::TrafficError;
 use buffer::Buffer;
 use certificates::Certificates;
 use regrow_agent::Ticker;
@@ -73,8 +72,6 @@ enum RoundError {
     Master(#[from] MasterError),
     #[error(transparent)]
     Socket(#[from] SocketError),
-    #[error(transparent)]
-    Traffic(#[from] TrafficError),
     /// Another program has the port for calls to services. HAProxy keeps the links that it has.
     #[error(transparent)]
     LinkPort(WorldError),
