@@ -97,9 +97,8 @@ serial=$(certificate 2)
 backups_of_cluster() { regrow kv get /regrow/observed/cluster-backup | jq .revision; }
 before=$(backups_of_cluster)
 # The restore returns to this moment, at which the token is still valid.
-sleep 1
 moment=$(date -u +%FT%TZ)
-sleep 1
+soon lacks -F "$moment" date -u +%FT%TZ
 regrow token revoke stolen
 soon lacks "^$before$" backups_of_cluster
 mkdir old
