@@ -1,4 +1,4 @@
-//! What goes to the store, and what comes from it.
+//! The transactions that are written to the store, and the changes that it reports.
 
 use regrow_model::key::Change;
 use regrow_model::{Key, Revision};

@@ -23,7 +23,7 @@ impl Unconfirmed {
         if self.leaves_data_behind() { "orphan data" } else { "put data at risk" }
     }
 
-    /// What the user can do.
+    /// The ways to avoid or to confirm these risks.
     pub fn advice(&self) -> &'static str {
         if self.leaves_data_behind() {
             "to keep the data, name the same path or volume again; to go on without it, add --orphan-data"

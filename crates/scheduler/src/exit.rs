@@ -7,8 +7,8 @@ pub fn unasked(exit: &Exit) -> String {
     format!("{exit}{}", hint(exit))
 }
 
-/// What to do about a program that ends by itself and says that all went well: as a rule it has gone into the background,
-/// and what it left there was ended with it.
+/// The hint for a program that exits with code 0 by itself. It has usually gone into the background, and its children were
+/// stopped with it.
 pub fn hint(exit: &Exit) -> &'static str {
     match (exit.signal, exit.code) {
         (None, Some(0)) if exit.reason.is_none() => ": a program must stay in the foreground, not go on as a daemon",

@@ -294,7 +294,7 @@ impl World {
         group::standing(&self.view, &crate::roster::Roster::of(&self.view), &name(group), self.now)
     }
 
-    /// What the planners want now, after the governor.
+    /// The plan of all planners, as the governor admits it.
     pub fn plan(&self) -> Plan {
         let mut plan = group::plan(&self.view, self.now);
         self.more_planners.iter().for_each(|planner| plan.merge(planner(&self.view, self.now)));

@@ -3,7 +3,7 @@
 use super::DoctorApi;
 use crate::background::{Task, Ticker};
 use regrow_api::AgentError;
-use regrow_control::doctor::routine::{PERIOD, Routine};
+use regrow_control::doctor::routine::{LastRun, PERIOD};
 use regrow_model::condition::Subject;
 use regrow_model::{Name, format};
 use std::sync::Arc;
@@ -13,17 +13,17 @@ pub(crate) fn task(doctor: Arc<DoctorApi>) -> Task {
 }
 
 async fn run(doctor: Arc<DoctorApi>, mut ticker: Ticker) {
-    let mut routine = Routine::default();
+    let mut last_run = LastRun::default();
     loop {
         ticker.tick().await;
-        let result = examine(&doctor, &mut routine).await;
+        let result = examine(&doctor, &mut last_run).await;
         if let Some(error) = ticker.report(&result) {
             tracing::warn!("cannot check this node: {error}");
         }
     }
 }
 
-async fn examine(doctor: &DoctorApi, routine: &mut Routine) -> Result<(), AgentError> {
+async fn examine(doctor: &DoctorApi, last_run: &mut LastRun) -> Result<(), AgentError> {
     let agent = &doctor.agent;
     // Agents of the last release do not know this report.
     if !agent.inspect(|it| format::is_current(it.view())).await? {
@@ -37,6 +37,6 @@ async fn examine(doctor: &DoctorApi, routine: &mut Routine) -> Result<(), AgentE
     });
     let findings = doctor.check_machine(&reachable.await?).await?;
     let is_reported = agent.inspect(|it| it.view().conditions.get(it.node()).is_some_and(|own| own.doctor.is_some()));
-    agent.report_condition(Subject::Doctor, routine.problem(&findings, is_reported.await?)).await;
+    agent.report_condition(Subject::Doctor, last_run.problem(&findings, is_reported.await?)).await;
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! What users ask for, turned into records: apply, restart, pause, resume, halt.
+//! Turns the commands of users into records: apply, restart, pause, resume, halt.
 //!
 //! Each is a function of the view and the request; it returns the writes and events of one transaction, or a refusal that
 //! changes nothing.

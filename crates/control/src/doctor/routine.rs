@@ -6,13 +6,13 @@ use std::time::Duration;
 /// Time between two runs. It is longer than a reboot of a peer or a clock's first synchronisation.
 pub const PERIOD: Duration = Duration::from_secs(600);
 
-/// What a node remembers of its last run.
+/// The result of a node's last run of the checks.
 #[derive(Debug, Default)]
-pub struct Routine {
+pub struct LastRun {
     had_problem: bool,
 }
 
-impl Routine {
+impl LastRun {
     /// The problem to report after a run. A problem counts from the second run in a row that finds one.
     ///
     /// `is_reported`: the cluster has a report from an earlier run, perhaps from before a restart of the agent.
@@ -39,18 +39,18 @@ mod tests {
     fn a_problem_is_reported_from_its_second_run_until_it_is_gone() {
         let fine = [Finding::ok("the clock agrees"), Finding::note("little memory")];
         let broken = [Finding::note("little memory"), Finding::problem("the clock is 9 s ahead")];
-        let mut routine = Routine::default();
-        assert_eq!(routine.problem(&broken, false), None);
-        assert_eq!(routine.problem(&fine, false), None);
-        assert_eq!(routine.problem(&broken, false), None);
-        assert_eq!(routine.problem(&broken, false).as_deref(), Some("the clock is 9 s ahead; see `regrow doctor`"));
-        assert_eq!(routine.problem(&fine, true), None);
+        let mut last_run = LastRun::default();
+        assert_eq!(last_run.problem(&broken, false), None);
+        assert_eq!(last_run.problem(&fine, false), None);
+        assert_eq!(last_run.problem(&broken, false), None);
+        assert_eq!(last_run.problem(&broken, false).as_deref(), Some("the clock is 9 s ahead; see `regrow doctor`"));
+        assert_eq!(last_run.problem(&fine, true), None);
     }
 
     #[test]
     fn a_report_outlasts_a_restart() {
         let broken = [Finding::problem("UDP does not arrive"), Finding::problem("the clock is 9 s ahead")];
-        let problem = Routine::default().problem(&broken, true);
+        let problem = LastRun::default().problem(&broken, true);
         assert_eq!(problem.as_deref(), Some("UDP does not arrive, and 1 more; see `regrow doctor`"));
     }
 }

@@ -209,8 +209,8 @@ pub fn standing(view: &View, roster: &Roster<'_>, name: &Name, now: Time) -> Pro
     if wanted.spec.once {
         let result = once::result(view, name);
         let refused = match result {
-            Some(once::Ended::Failed(reason)) => Some(reason.to_owned()),
-            Some(once::Ended::Succeeded) | None => None,
+            Some(once::RunOutcome::Failed(reason)) => Some(reason.to_owned()),
+            Some(once::RunOutcome::Succeeded) | None => None,
         };
         return Progress { settled: is_blocked || result.is_some(), watched: false, on_trial: false, refused };
     }

@@ -9,26 +9,26 @@ pub fn is_set(view: &View, group: &Name) -> bool {
 
 /// How a run has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Ended<'a> {
+pub(crate) enum RunOutcome<'a> {
     Succeeded,
     /// With the reason in the group's status.
     Failed(&'a str),
 }
 
 /// How the wanted version has ended; `None`: it has not yet.
-pub(crate) fn result<'a>(view: &'a View, group: &Name) -> Option<Ended<'a>> {
+pub(crate) fn result<'a>(view: &'a View, group: &Name) -> Option<RunOutcome<'a>> {
     let version = view.groups.get(group)?.version();
     let status = view.group_status.get(group)?;
     if let Some(bad) = status.bad.iter().find(|bad| bad.version == version) {
-        return Some(Ended::Failed(&bad.reason));
+        return Some(RunOutcome::Failed(&bad.reason));
     }
-    status.good.as_ref().filter(|good| good.version == version).map(|_| Ended::Succeeded)
+    status.good.as_ref().filter(|good| good.version == version).map(|_| RunOutcome::Succeeded)
 }
 
 pub(crate) fn has_failed(view: &View, object: &Ref) -> bool {
     object.kind == Kind::Group
         && is_set(view, &object.name)
-        && matches!(result(view, &object.name), Some(Ended::Failed(_)))
+        && matches!(result(view, &object.name), Some(RunOutcome::Failed(_)))
 }
 
 /// Why nothing that comes after this object may begin, if it is a group that runs once.
@@ -37,8 +37,8 @@ pub(crate) fn unfinished(view: &View, object: &Ref) -> Option<String> {
         return None;
     }
     match result(view, &object.name) {
-        Some(Ended::Succeeded) => None,
-        Some(Ended::Failed(_)) => {
+        Some(RunOutcome::Succeeded) => None,
+        Some(RunOutcome::Failed(_)) => {
             Some(format!("{object} has failed; `regrow group replace {}` runs it again", object.name))
         }
         None => Some(format!("{object} has not finished")),

@@ -199,7 +199,8 @@ mod tests {
     fn a_new_reason_is_recorded_at_once_but_ever_more_rarely() {
         let mut world = World::web(json!({"size": 1}));
         while world.round(|_| Fate::Done).1 {}
-        let (service, instance) = (name("web"), id("web-0"));
+        let service = name("web");
+        let instance = id("web-0");
         let incarnation = world.view.assignments[&instance].incarnation;
         let check = world.view.services[&service].spec.checks[0].label();
         let mut health = Health::default();
