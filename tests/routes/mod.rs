@@ -98,6 +98,19 @@ fn a_change_at_hetzner_ends_with_the_short_ttl() {
     run("dns_hetzner.sh", 2, None);
 }
 
+#[test]
+fn records_at_digitalocean_follow_a_node() {
+    needs!(PROXY);
+    run("dns_digitalocean.sh", 2, None);
+}
+
+#[test]
+fn records_at_route_53_follow_a_node() {
+    needs!(PROXY, Installed("moto"));
+    let python = installed("moto").join("bin/python");
+    script::run("routes/dns_route53.sh", 1, &["moto"], &[("MOTO_PYTHON", python.as_os_str())]);
+}
+
 /// `haproxy`: a folder of `scripts/install.sh`, whose HAProxy replaces the system's.
 fn run(name: &str, host_count: u8, haproxy: Option<&str>) {
     let python = installed(CURRENT).join("bin/python");

@@ -1,4 +1,4 @@
-//! A client for the Query APIs of AWS: signed forms in, XML out.
+//! A client for the Query APIs of AWS: signed forms in, XML out. [`route53`] has the one API of another style.
 //!
 //! It reads the variables that AWS's own tools read: those of the [`credentials`] chain, `AWS_ENDPOINT_URL` and
 //! `AWS_ENDPOINT_URL_EC2` and their like, and `AWS_CA_BUNDLE`. It never repeats a call: only the caller knows whether that
@@ -11,6 +11,7 @@ mod metadata;
 mod policy;
 mod profile;
 mod role;
+pub mod route53;
 mod xml;
 
 pub use credentials::{Identity, Keys};
@@ -18,6 +19,7 @@ pub use error::AwsError;
 pub use launch_template::LaunchTemplate;
 pub use metadata::Metadata;
 pub use policy::{IamPolicy, partition};
+pub use quick_xml::escape::escape as escape_xml;
 pub use role::Role;
 pub use xml::Element;
 
@@ -29,6 +31,7 @@ use http::{HeaderName, HeaderValue};
 use regrow_ec2_planner::machines::CloudErrorKind;
 use regrow_http::tls::Tls;
 use regrow_http::{Request, Response, Target};
+use std::fmt::Display;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
@@ -121,8 +124,9 @@ async fn post(
     let domain = if region.starts_with("cn-") { "amazonaws.com.cn" } else { "amazonaws.com" };
     let url = given_endpoint(service).unwrap_or_else(|| format!("https://{name}.{region}.{domain}/"));
     let headers = match credentials {
-        Some(credentials) => signed(credentials, region, name, &url, &body, SystemTime::now())
-            .map_err(|why| AwsError::Credentials(format!("cannot sign a request to {url}: {why}")))?,
+        Some(credentials) => {
+            Unsigned { method: "POST", url: &url, content_type: FORM, body: &body }.sign(credentials, region, name)?
+        }
         None => vec![("content-type", FORM.to_owned())],
     };
     read(&send("POST", &url, &headers, &body, TIMEOUT).await.map_err(AwsError::Unavailable)?)
@@ -140,24 +144,33 @@ fn given_endpoint(service: Service) -> Option<String> {
 
 type Headers = Vec<(&'static str, String)>;
 
-/// The headers of a signed form. Source: AWS Signature Version 4.
-fn signed(
-    credentials: Credentials,
-    region: &str,
-    service: &str,
-    url: &str,
-    body: &str,
-    now: SystemTime,
-) -> Result<Headers, Box<dyn std::error::Error>> {
-    let identity = credentials.into();
-    let parameters = SigningParams::builder().identity(&identity).region(region).name(service).time(now);
-    let parameters = parameters.settings(SigningSettings::default()).build()?.into();
-    let mut headers = vec![("content-type", FORM.to_owned()), ("host", Target::url(url)?.authority)];
-    let given = headers.iter().map(|(name, value)| (*name, value.as_str()));
-    let request = SignableRequest::new("POST", url, given, SignableBody::Bytes(body.as_bytes()))?;
-    let (added, _) = sign(request, &parameters)?.into_parts().0.into_parts();
-    headers.extend(added.iter().map(|header| (header.name(), header.value().to_owned())));
-    Ok(headers)
+/// A request before it is signed.
+struct Unsigned<'a> {
+    method: &'a str,
+    url: &'a str,
+    content_type: &'static str,
+    body: &'a str,
+}
+
+impl Unsigned<'_> {
+    /// The headers of the signed request. Source: AWS Signature Version 4.
+    fn sign(&self, credentials: Credentials, region: &str, service: &str) -> Result<Headers, AwsError> {
+        let failure =
+            |why: &dyn Display| AwsError::Credentials(format!("cannot sign a request to {}: {why}", self.url));
+        let identity = credentials.into();
+        let parameters = SigningParams::builder().identity(&identity).region(region).name(service);
+        let parameters = parameters.time(SystemTime::now()).settings(SigningSettings::default());
+        let parameters = parameters.build().map_err(|error| failure(&error))?.into();
+        let host = Target::url(self.url).map_err(|error| failure(&error))?.authority;
+        let mut headers = vec![("content-type", self.content_type.to_owned()), ("host", host)];
+        let given = headers.iter().map(|(name, value)| (*name, value.as_str()));
+        let body = SignableBody::Bytes(self.body.as_bytes());
+        let request = SignableRequest::new(self.method, self.url, given, body).map_err(|error| failure(&error))?;
+        let signature = sign(request, &parameters).map_err(|error| failure(&error))?;
+        let (added, _) = signature.into_parts().0.into_parts();
+        headers.extend(added.iter().map(|header| (header.name(), header.value().to_owned())));
+        Ok(headers)
+    }
 }
 
 fn read(response: &Response) -> Result<Element, AwsError> {

@@ -80,8 +80,6 @@ pub(crate) fn builder(tls: rustls::ClientConfig, proxy: Option<&Url>) -> Result<
     let client =
         reqwest::Client::builder().tls_backend_preconfigured(tls).user_agent("regrow").http1_title_case_headers();
     let client = client.redirect(reqwest::redirect::Policy::none()).retry(reqwest::retry::never());
-    // Another dependency compiles these in. Downloads must arrive as they are stored, or their checksums differ.
-    let client = client.http1_only().no_gzip().no_deflate();
     Ok(match proxy {
         Some(url) => client.proxy(reqwest::Proxy::all(url.as_str())?),
         None => client.no_proxy(),

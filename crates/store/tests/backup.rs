@@ -9,7 +9,7 @@ use regrow_store::{
     Store,
     backup::{self, BackupError, Checksum},
 };
-use sha2::{Digest, Sha256};
+use ring::digest::{SHA256, digest};
 
 async fn write(engine: &Engine, path: &Path) {
     let mut snapshot = engine.snapshot().await.expect("a snapshot");
@@ -72,7 +72,7 @@ async fn garbage_is_refused() {
         for change in [0x01, 0x80, 0xff] {
             let mut bytes = whole.clone();
             bytes[at] ^= change;
-            let sum = Sha256::digest(&bytes[..database]);
+            let sum = digest(&SHA256, &bytes[..database]).as_ref().to_vec();
             bytes[database..].copy_from_slice(&sum);
             std::fs::write(&file, bytes).expect("written");
             match backup::verify(&file) {

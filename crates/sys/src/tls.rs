@@ -15,12 +15,6 @@ pub fn provider() -> Arc<CryptoProvider> {
     Arc::new(ring_provider())
 }
 
-/// Makes ring the choice of libraries that take none from their caller. They would panic, because the binary also has aws-lc.
-pub fn install_provider() {
-    // An error means that an earlier call has installed it.
-    let _ = ring_provider().install_default();
-}
-
 /// A client of TLS 1.2 and 1.3.
 pub fn client() -> ConfigBuilder<ClientConfig, WantsVerifier> {
     ClientConfig::builder_with_provider(provider())
@@ -62,7 +56,10 @@ pub fn rejected<E: Display>(file: &Path) -> impl FnOnce(E) -> PemError {
     move |why| PemError::Rejected { path: file.to_owned(), why: why.to_string() }
 }
 
-#[expect(deprecated, reason = "ring has no post-quantum key exchange, but the client builds without aws-lc")]
+#[expect(
+    deprecated,
+    reason = "ring has no post-quantum key exchange, but aws-lc would be a second library, and slow to build"
+)]
 fn ring_provider() -> CryptoProvider {
     // A client computes its share of the first one for each connection. By default that is P-384, the slowest by far.
     let kx_groups = vec![kx_group::X25519, kx_group::SECP256R1, kx_group::SECP384R1];

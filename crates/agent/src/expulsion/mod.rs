@@ -21,8 +21,8 @@ use regrow_gossip::wire::Key;
 use regrow_gossip::{Input, Status};
 use regrow_model::{Digest, Name, Standing, View};
 use regrow_store::{RangeRequest, Store, WatchRequest};
+use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
-use sha2::{Digest as _, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -50,8 +50,11 @@ struct Rotation {
 impl Rotation {
     /// The key that follows `key`, if this rotation replaces it.
     fn apply(&self, key: &Key) -> Option<Key> {
-        let next = || Sha256::new().chain_update(self.salt).chain_update(key.as_bytes()).finalize();
-        (fingerprint(key) == self.replaces).then(|| Key::new(&next()).ok()).flatten()
+        if fingerprint(key) != self.replaces {
+            return None;
+        }
+        let next = digest(&SHA256, &[&self.salt[..], key.as_bytes()].concat());
+        Key::new(next.as_ref()).ok()
     }
 }
 

@@ -93,7 +93,6 @@ async fn invalid() {
 #[tokio::test]
 async fn tls() {
     let certified = rcgen::generate_simple_self_signed(["shop.test".to_owned()]).unwrap();
-    regrow_sys::tls::install_provider();
     let config = rustls::ServerConfig::builder_with_provider(regrow_sys::tls::provider());
     let config = config.with_safe_default_protocol_versions().unwrap().with_no_client_auth();
     let config = config.with_single_cert(vec![certified.cert.into()], certified.signing_key.into()).unwrap();

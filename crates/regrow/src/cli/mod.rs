@@ -88,7 +88,6 @@ fn command() -> clap::Command {
 // Inlined, its stack frame of 44 kB would be in the memory of every shim.
 #[inline(never)]
 pub(crate) fn main() -> ExitCode {
-    regrow_sys::tls::install_provider();
     let words = variant::arguments();
     if words[1..] == ["help", "--all"] {
         return report(print(&help::all(command())));

@@ -5,7 +5,7 @@
 use crate::snapshot::bolt::fnv;
 use std::{io, sync::Arc};
 
-use sha2::{Digest, Sha256};
+use ring::digest::{Context, SHA256};
 
 use super::{BackupError, Checksum, Result};
 use crate::disk::DiskFile;
@@ -212,7 +212,7 @@ fn leaf(page: &Page, each: &mut Item<'_>) -> Result<()> {
 }
 
 fn hash(file: &dyn DiskFile, bytes: u64, progress: &mut dyn FnMut(u64, u64)) -> Result<[u8; SHA_BYTES as usize]> {
-    let mut hasher = Sha256::new();
+    let mut hasher = Context::new(&SHA256);
     let mut piece = vec![0; PIECE];
     let mut at = 0;
     while at < bytes {
@@ -222,7 +222,7 @@ fn hash(file: &dyn DiskFile, bytes: u64, progress: &mut dyn FnMut(u64, u64)) -> 
         at += some as u64;
         progress(at, bytes);
     }
-    Ok(hasher.finalize().into())
+    Ok(hasher.finish().as_ref().try_into().expect("SHA-256 has 32 bytes"))
 }
 
 fn read_exact(file: &dyn DiskFile, buffer: &mut [u8], at: u64) -> Result<()> {

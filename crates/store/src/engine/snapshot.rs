@@ -7,7 +7,7 @@ use std::{collections::VecDeque, sync::Arc};
 
 use bytes::{Buf, Bytes, BytesMut};
 use prost::Message;
-use sha2::{Digest, Sha256};
+use ring::digest::{Context, SHA256};
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::{
@@ -184,7 +184,7 @@ struct Source {
     out: Vec<u8>,
     ready: BytesMut,
     remaining: u64,
-    hasher: Option<Sha256>,
+    hasher: Option<Context>,
     _room: OwnedSemaphorePermit,
 }
 
@@ -231,7 +231,7 @@ impl Source {
             out,
             ready: BytesMut::new(),
             remaining: pages * PAGE_BYTES as u64,
-            hasher: Some(Sha256::new()),
+            hasher: Some(Context::new(&SHA256)),
             _room: room,
         }
     }
@@ -278,7 +278,7 @@ impl Source {
         }
         let Some(hasher) = self.hasher.take() else { return Ok(None) };
         assert_eq!(self.remaining, 0, "it is as large as planned");
-        Ok(Some(SnapshotPart { bytes: Bytes::copy_from_slice(&hasher.finalize()), remaining: 0 }))
+        Ok(Some(SnapshotPart { bytes: Bytes::copy_from_slice(hasher.finish().as_ref()), remaining: 0 }))
     }
 }
 

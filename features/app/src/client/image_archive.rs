@@ -4,9 +4,9 @@
 //! Source: Docker Image Specification 1.3, and the OCI Image Layout.
 
 use regrow_model::app::BuiltImage;
+use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use sha2::{Digest, Sha256};
 use std::fs::{self, File};
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
@@ -102,7 +102,7 @@ fn read_inside(folder: &Path, name: &str) -> io::Result<Vec<u8>> {
 }
 
 fn sha256(bytes: &[u8]) -> String {
-    hex::encode(Sha256::digest(bytes))
+    hex::encode(digest(&SHA256, bytes))
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use crate::decide::plan::{Build, Format};
 use crate::decide::release::ReleaseFile;
 use regrow_client::exit::Failure;
 use regrow_sys::own_program;
-use sha2::{Digest, Sha256};
+use ring::digest::{Context, SHA256};
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
@@ -101,11 +101,11 @@ impl Package {
 
 pub(super) fn sha256_of(path: &Path) -> io::Result<String> {
     let mut file = BufReader::with_capacity(1 << 20, File::open(path)?);
-    let mut hash = Sha256::new();
+    let mut hash = Context::new(&SHA256);
     while let part @ [_, ..] = file.fill_buf()? {
         hash.update(part);
         let length = part.len();
         file.consume(length);
     }
-    Ok(hex::encode(hash.finalize()))
+    Ok(hex::encode(hash.finish()))
 }

@@ -6,7 +6,7 @@ use base64::prelude::BASE64_URL_SAFE_NO_PAD as BASE64;
 use regrow_model::Name;
 use regrow_model::access::{Seal, TOKEN_MARK};
 use regrow_text::Secret;
-use sha2::{Digest, Sha256};
+use ring::digest::{Context, SHA256};
 
 pub(crate) const MARK: &str = "rgwj_";
 
@@ -67,7 +67,11 @@ impl Token {
 
 /// The SHA-256 of all certificates of a `ca.pem`, as DER.
 pub(crate) fn fingerprint(authorities: &[impl AsRef<[u8]>]) -> [u8; 32] {
-    authorities.iter().fold(Sha256::new(), Sha256::chain_update).finalize().into()
+    let mut hasher = Context::new(&SHA256);
+    for authority in authorities {
+        hasher.update(authority.as_ref());
+    }
+    hasher.finish().as_ref().try_into().expect("SHA-256 has 32 bytes")
 }
 
 #[cfg(test)]

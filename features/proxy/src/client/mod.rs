@@ -1,7 +1,6 @@
 //! HAProxy, the authorities, and DNS.
 
 pub(crate) mod acme;
-mod cloudflare;
 pub(crate) mod command;
 pub(crate) mod dns_provider;
 pub(crate) mod haproxy;

@@ -6,8 +6,8 @@ use crate::manager::context::Manager;
 use crate::manager::error::{ManagerError, cannot};
 use regrow_model::InstanceId;
 use regrow_sys::file;
+use ring::digest::{SHA256, digest};
 use serde_json::json;
-use sha2::{Digest, Sha256};
 use std::path::PathBuf;
 
 pub(super) const SERVER_FILE: &str = "/run/valkey/valkey.conf";
@@ -36,7 +36,7 @@ pub(super) fn write(manager: &Manager, settings: &Settings, primary: &str) -> Re
 /// The rules of ACL that give the default user exactly the passwords of the settings. They are hashed, because an error
 /// repeats its command.
 pub(super) fn app_passwords(manager: &Manager, settings: &Settings) -> Vec<String> {
-    let hash = |login: &u32| Sha256::digest(manager.credentials.login(*login).expose());
+    let hash = |login: &u32| digest(&SHA256, manager.credentials.login(*login).expose().as_bytes());
     let passwords = settings.logins.iter().map(|login| format!("#{}", hex::encode(hash(login))));
     std::iter::once("resetpass".to_owned()).chain(passwords).collect()
 }
