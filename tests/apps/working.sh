@@ -21,7 +21,11 @@ has 'https://shop.test responds with status 500' jq .failure result
 has 'responds with status 501' exits 1 change set STATUS=501
 echo STATUS=302 >first.env
 has 'shop.test does not serve: it redirects without end' exits 1 deploy --env-file first.env
+has 'shop  degraded.*route/shop-web  site: it redirects without end' regrow status --app shop
+has 'site: it redirects without end' regrow explain route/shop-web
+has 'PROBLEM  The site of route shop-web does not work' exits 1 regrow doctor
 change set STATUS=404
+has 'shop  healthy' regrow status --app shop
 change unset STATUS
 
 echo "--- a later one never gets a request"

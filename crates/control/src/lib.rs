@@ -1,6 +1,7 @@
 //! Runs the planners of the scheduler and of the features, and turns commands into records. Pure.
 //!
-//! - [`reconcile`]: the rules of the runtime, as a state machine. It has the list of planners.
+//! - [`reconcile`]: the rules of the runtime, as a state machine.
+//! - [`features`]: the list of the features' planners, and of their problems.
 //! - [`apply`]: what users ask for, turned into records.
 //! - [`status`], [`explain`], [`metrics`] and [`doctor`]: what the records say, for people and for monitoring.
 //! - [`access`]: who may do what, over every API.
@@ -12,6 +13,7 @@ pub mod apply;
 pub mod backup;
 pub mod doctor;
 pub mod explain;
+pub mod features;
 pub mod job;
 pub mod metrics;
 pub mod reconcile;

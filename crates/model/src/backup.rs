@@ -213,6 +213,13 @@ pub enum BackupStep {
     Prune,
 }
 
+impl BackupStep {
+    /// Whether its failure means that the newest backup is missing or unusable.
+    pub fn protects_data(self) -> bool {
+        matches!(self, BackupStep::Take | BackupStep::Verify)
+    }
+}
+
 /// The failed attempts of a step since its last success.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StepFailure {

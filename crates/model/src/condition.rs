@@ -61,11 +61,16 @@ pub struct FailedStart {
     pub reason: String,
 }
 
+impl Subject {
+    /// All of them, the most urgent first.
+    pub const ALL: [Subject; 6] =
+        [Self::DiskReserve, Self::Disk, Self::DataDisks, Self::Certificate, Self::Address, Self::Doctor];
+}
+
 impl Condition {
     /// The problems with all parts, the most urgent first.
     pub fn problems(&self) -> impl Iterator<Item = &str> {
-        let parts = [&self.disk_reserve, &self.disk, &self.data_disks, &self.certificate, &self.address, &self.doctor];
-        parts.into_iter().filter_map(Option::as_deref)
+        Subject::ALL.into_iter().filter_map(|subject| self.problem(subject))
     }
 
     /// The problem with one part.

@@ -99,7 +99,7 @@ pub struct Machine {
 }
 
 /// How far a machine is. Phases only move forward.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum MachinePhase {
     /// The intent is recorded. The call may or may not have been made.

@@ -56,7 +56,7 @@ pub fn problems(view: &View, node: &Name, now: Time) -> Vec<String> {
 }
 
 /// The groups that a node cannot start although they work elsewhere, for people.
-pub fn failing_starts(view: &View, node: &Name, now: Time) -> Vec<String> {
+pub(crate) fn failing_starts(view: &View, node: &Name, now: Time) -> Vec<String> {
     let failures = view.conditions.get(node).into_iter().flat_map(|condition| proven_failures(view, condition, now));
     failures.map(|(group, failed)| format!("avoided for group {group}: {}", failed.reason)).collect()
 }

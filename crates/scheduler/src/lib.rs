@@ -17,6 +17,7 @@ pub mod lifecycle;
 pub mod member;
 pub mod network;
 pub mod node_goal;
+mod problems;
 pub mod proxies;
 pub mod registry;
 pub mod release_files;
@@ -32,3 +33,5 @@ pub mod workload;
 #[cfg(any(test, feature = "suite"))]
 #[doc(hidden)]
 pub mod world;
+
+pub use problems::problems;

@@ -57,6 +57,9 @@ pub fn start(context: Arc<Context>, git: Arc<dyn GitSource>) -> Feature {
             regrow_agent::Task::new("unused-variables", context.agent.clone(), tasks::variables::run)
                 .every(tasks::variables::PERIOD)
                 .on_leader(),
+            regrow_agent::Task::new("failing-sites", context.agent.clone(), tasks::sites::run)
+                .every(tasks::sites::PERIOD)
+                .on_leader(),
             regrow_agent::Task::new("disk-reserve", context.clone(), tasks::disk_reserve::run)
                 .on_change(tasks::disk_reserve::GAP),
             regrow_agent::Task::new("files-of-starts", context.agent.clone(), tasks::written::note_starts)

@@ -1,4 +1,4 @@
-//! The proxy's part of `regrow doctor`: its ports, the routes, and whether their domains lead to the cluster.
+//! The proxy's part of `regrow doctor`: its ports, and whether the domains of the routes lead to the cluster.
 
 use crate::Proxy;
 use crate::client::reachability::DomainCheck;
@@ -23,14 +23,9 @@ pub(crate) async fn findings(proxy: Arc<Proxy>) -> Vec<Finding> {
         Some(problem) => Finding::problem(format!("proxy: {problem}")),
         None => Finding::ok(format!("HAProxy listens for {}", counted(view.routes.len(), "route"))),
     }];
-    for name in view.routes.keys() {
-        findings
-            .extend(route::problems(&view, name).iter().map(|why| Finding::problem(format!("route/{name}: {why}"))));
-    }
-    findings.extend(route::dns::problems(&view).into_iter().map(|domain| Finding::problem(domain.problem)));
     let issuers = route::issuers(&view);
     let mut public = issuers.clone();
-    // The reason of one that fails is listed above.
+    // One that fails is among the leader's findings, with its reason.
     public.retain(|it, _| {
         !it.is_private() && !it.is_wildcard() && view.certificates.get(it).is_none_or(|it| it.failure.is_none())
     });

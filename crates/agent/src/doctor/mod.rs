@@ -73,7 +73,7 @@ impl DoctorApi {
         let all = self.prober.peers().await?;
         let features = join_all(self.features.iter().map(|findings| findings()));
         let (machine, features, docker) = tokio::join!(self.check_machine(&all), features, self.check_docker(at));
-        let reported = self.agent.report(|it| node::reported(&it.view, &it.node, now())).await?;
+        let reported = self.agent.report(|it| node::reported(&it.view, &it.node, it.leads, now())).await?;
         Ok([machine?, reported, features.concat(), docker?].concat())
     }
 

@@ -14,7 +14,7 @@ mod status;
 mod tests;
 
 pub use files::Order;
-pub(crate) use status::{on_node, problem};
+pub(crate) use status::{on_node, problem, problems};
 
 use regrow_backoff::Backoff;
 use regrow_model::event::{Draft, EventKind};

@@ -1,11 +1,21 @@
 //! What people are told of backups.
 
 use super::{due, expected_since, wanted, writers};
-use regrow_model::{Name, Time, View};
-use regrow_plan::span;
+use regrow_model::{Kind, Name, Ref, Time, View};
+use regrow_plan::{Problem, ProblemKind, span};
 
 /// Backups are too old when so many are missing.
 const MISSING_MAX: u32 = 2;
+
+/// The problems of all nodes that write backups.
+pub(crate) fn problems(view: &View, now: Time) -> Vec<Problem> {
+    let problems = writers(view).into_iter().filter_map(|node| {
+        let reason = problem(view, node, now)?;
+        let title = format!("Backups on {node} fail");
+        Some(Problem::critical(ProblemKind::StoreBackup, Ref::new(Kind::Node, node), title, reason))
+    });
+    problems.collect()
+}
 
 /// Why a node's backups are not as they should be, in a clause; `None`: they are, or the node writes none.
 pub(crate) fn problem(view: &View, node: &Name, now: Time) -> Option<String> {
@@ -35,10 +45,9 @@ pub(crate) fn on_node(view: &View, node: &Name, now: Time) -> Vec<String> {
     let Some(place) = writers(view).into_iter().position(|writer| writer == node) else { return Vec::new() };
     let last = view.backups.get(node);
     let mut lines = Vec::new();
-    if let Some(problem) = problem(view, node, now) {
+    if problem(view, node, now).is_some() {
         let next = due(view, cluster, backup, node, place);
         let next = if next > now { format!("in {}", span(next.since(now))) } else { "now".to_owned() };
-        lines.push(format!("store backups on {node}: {problem}"));
         lines.push(format!("next store backup on {node}: {next}"));
     }
     lines.push(match last.and_then(|last| last.newest.as_ref()) {

@@ -1,28 +1,28 @@
 //! A node's part in the cluster: the room for its instances, its starts, its certificate, and whether it alone has the store.
 
 use super::finding::Finding;
-use regrow_model::{Name, Time, View};
-use regrow_scheduler::condition;
+use crate::features;
+use regrow_model::{Kind, Name, Time, View};
+use regrow_plan::{Problem, ProblemKind, ProblemSeverity};
 use regrow_scheduler::group::room::{Booked, Bookings};
 
-/// The problems that a node has already reported to the cluster.
-pub fn reported(view: &View, node: &Name, now: Time) -> Vec<Finding> {
-    let retry = format!("remove the cause, then: regrow node ready {node}");
-    let starts = condition::failing_starts(view, node, now).into_iter();
-    let mut findings: Vec<Finding> = starts.map(|text| Finding::problem(text).with_fix(&retry)).collect();
-    if let Some(problem) = view.conditions.get(node).and_then(|condition| condition.certificate.clone()) {
-        let fix = "start the agent that has keys/ca.key with --http 0.0.0.0:8500, or issue new keys: regrow key node";
-        findings.push(Finding::problem(problem).with_fix(fix));
-    }
-    if let Some(problem) = view.conditions.get(node).and_then(|condition| condition.data_disks.clone()) {
-        findings
-            .push(Finding::problem(problem).with_fix("enlarge or repair the disk; `regrow data ls` shows the sizes"));
-    }
-    if let Some(problem) = view.conditions.get(node).and_then(|condition| condition.disk_reserve.clone()) {
-        findings.push(Finding::problem(problem).with_fix("remove its files with `regrow shell`, or enlarge the disk"));
-    }
-    if let Some(problem) = view.conditions.get(node).and_then(|condition| condition.address.clone()) {
-        findings.push(Finding::problem(problem));
+/// The problems of a node that the cluster already knows. The leader also reports those of all objects that are no node.
+pub fn reported(view: &View, node: &Name, leads: bool, now: Time) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for Problem { object, kind, severity, title, reason, hint } in features::problems(view, now) {
+        let is_of_node = object.kind == Kind::Node;
+        let is_reported_here = if is_of_node { object.name == *node } else { leads };
+        if !is_reported_here {
+            continue;
+        }
+        let finding = match kind {
+            // The node checks these anew.
+            ProblemKind::Host | ProblemKind::Network | ProblemKind::Proxy => continue,
+            ProblemKind::Node => Finding::problem(reason),
+            _ if is_of_node || severity == ProblemSeverity::Critical => Finding::problem(format!("{title}: {reason}")),
+            _ => Finding::note(format!("{title}: {reason}")),
+        };
+        findings.push(Finding { fix: hint, ..finding });
     }
     findings
 }

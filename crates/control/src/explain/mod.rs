@@ -14,6 +14,7 @@ mod text;
 
 pub use explanation::{Explanation, Step};
 
+use crate::features;
 use regrow_model::plan::Held;
 use regrow_model::{CauseId, Kind, Ref, Time, View};
 use std::collections::BTreeSet;
@@ -59,7 +60,21 @@ pub fn explain(view: &View, held: &[Held], object: &Ref, now: Time) -> Explanati
         .collect();
     chain.reverse();
     let waiting = waiting.map(|held| text::held(held, now)).collect();
-    Explanation { object: object.clone(), summary: state.summary, now: state.lines, chain, waiting }
+    let lines = [problems(view, object, now), state.lines].concat();
+    Explanation { object: object.clone(), summary: state.summary, now: lines, chain, waiting }
+}
+
+/// The problems of an object that its state does not show. The cluster has those of all objects.
+fn problems(view: &View, object: &Ref, now: Time) -> Vec<String> {
+    let lines = features::problems(view, now).into_iter().filter_map(|problem| {
+        let hint = problem.hint.map(|hint| format!("; {hint}")).unwrap_or_default();
+        let line = format!("{}: {}{hint}", problem.kind.label()?, problem.reason);
+        if problem.object == *object {
+            return Some(line);
+        }
+        (object.kind == Kind::Cluster).then(|| format!("{} {line}", problem.object))
+    });
+    lines.collect()
 }
 
 #[cfg(test)]

@@ -13,9 +13,9 @@ use regrow_model::primary::PrimaryState;
 use regrow_model::registry::Health;
 use regrow_model::{CauseId, InstanceId, Kind, Name, Ref, Standing, Time, View, desired, observed};
 use regrow_scheduler::exit::ending;
+use regrow_scheduler::image;
 use regrow_scheduler::member::{OTHER_STORE, on_other_store};
 use regrow_scheduler::roster::{Member, Roster};
-use regrow_scheduler::{condition, image};
 
 /// What is known of an object.
 pub(super) struct State {
@@ -393,7 +393,6 @@ fn node(view: &View, name: &Name, now: Time) -> Option<State> {
         lines.push(format!("{} for {}{why}", goal(wanted.goal), ago(wanted.at, now)));
     }
     lines.extend(regrow_proxy_planner::remaining_visitors(view, name, now));
-    lines.extend(condition::problems(view, name, now));
     lines.extend(view.proxies.get(name).and_then(|it| Some(format!("proxy: {}", it.problem.as_ref()?))));
     lines.extend(regrow_scheduler::network::TunnelStatus::of(view, name, now).map(|it| {
         let state = it.problem.unwrap_or_else(|| it.state.as_str().to_owned());

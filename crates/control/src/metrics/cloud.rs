@@ -2,6 +2,7 @@
 
 use super::MetricKind::{Counter, Gauge};
 use super::Page;
+use regrow_ec2_planner::machines::MachineState;
 use regrow_ec2_planner::machines::{self, MachineGroupStatus};
 use regrow_ec2_planner::pool;
 use regrow_model::machines::Market;
@@ -11,7 +12,7 @@ pub(super) fn write(page: &mut Page, view: &View, now: Time) {
     let groups = machines::statuses(view, now);
     let mut serving = page.metric("regrow_machines_serving", Gauge, "Machines of a group that serve, by market.");
     for (group, market) in groups.iter().flat_map(|group| [(group, Market::Spot), (group, Market::OnDemand)]) {
-        let count = group.machines.iter().filter(|it| it.state == "serving" && it.market == market).count();
+        let count = group.machines.iter().filter(|it| it.state == MachineState::SERVING && it.market == market).count();
         serving.add(&[("group", group.name.as_str()), ("market", &market.to_string())], count as f64);
     }
     let mut each = |name, kind, help, value: fn(&MachineGroupStatus) -> f64| {

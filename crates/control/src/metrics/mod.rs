@@ -19,7 +19,7 @@ pub use page::{CONTENT_TYPE, Metric, MetricKind, Page};
 pub use tally::Tally;
 
 use crate::backup;
-use crate::status::{instance_state, leaving, template_state};
+use crate::status::{TemplateState, instance_state, leaving, template_state};
 use MetricKind::{Counter, Gauge};
 use regrow_app_planner::{Deploy, Progress};
 use regrow_model::desired::NodeGoal;
@@ -80,7 +80,7 @@ fn instances(page: &mut Page, known: Known<'_>) {
     let mut states: BTreeMap<(&Name, &str), usize> = BTreeMap::new();
     let mut here: BTreeSet<&Name> = BTreeSet::new();
     for (id, assignment) in view.assignments.on(node) {
-        *states.entry((&id.group, instance_state(view, id, assignment, now).1)).or_default() += 1;
+        *states.entry((&id.group, instance_state(view, id, assignment, now).1.as_str())).or_default() += 1;
         here.insert(&id.group);
     }
     let mut metric = page.metric("regrow_instances", Gauge, "Instances on this node, by group and state.");
@@ -152,8 +152,9 @@ fn templates(page: &mut Page, known: Known<'_>) {
     let status = |name: &Name| view.template_status.get(&(name.clone(), node.clone()));
     let mut metric = page.metric("regrow_templates", Gauge, "1 for the state of each template on this node.");
     for (name, template) in &view.templates {
-        let state = status(name).map_or("waiting", |status| template_state(view, template.revision, status));
-        metric.add(&[("template", name.as_str()), ("state", state)], 1.0);
+        let state =
+            status(name).map_or(TemplateState::Waiting, |status| template_state(view, template.revision, status));
+        metric.add(&[("template", name.as_str()), ("state", state.as_str())], 1.0);
     }
     let help = "When a template's files were last loaded by the program that reads them.";
     let mut metric = page.metric("regrow_template_last_load_timestamp_seconds", Gauge, help);

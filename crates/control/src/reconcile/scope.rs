@@ -105,19 +105,9 @@ impl Scope {
             | Key::Session(_)
             | Key::NodeKeys(_) => Scope::NoGroup,
             // The first active one changes the names in all containers.
-            Key::DesiredTunnel(_)
-            | Key::Cluster
-            | Key::DefaultNetwork
-            | Key::Format
-            | Key::Pause
-            | Key::Halt
-            | Key::DesiredService(_)
-            | Key::DesiredTemplate(_)
-            | Key::DesiredRoute(_)
-            | Key::DesiredJob(_)
-            | Key::BackupStop(_)
-            | Key::Restore(_)
-            | Key::Secret(_) => Scope::Everything,
+            Key::DesiredTunnel(_) => Scope::Everything,
+            // This is right for any record, and slow only for one that changes often.
+            _ => Scope::Everything,
         }
     }
 

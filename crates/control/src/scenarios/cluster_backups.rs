@@ -18,6 +18,11 @@ fn due(world: &World) -> Option<ClusterStep> {
     next_step(&world.view, &name("n1")).filter(|step| step.at <= world.now)
 }
 
+fn has_problem(world: &World) -> bool {
+    let problems = crate::features::problems(&world.view, world.now);
+    problems.iter().any(|problem| problem.object.kind == regrow_model::Kind::Cluster && problem.is_critical())
+}
+
 fn is_backup_due(world: &World) -> bool {
     due(world).is_some_and(|step| step.work.step() == BackupStep::Take)
 }
@@ -116,14 +121,14 @@ fn a_failure_is_reported_and_damage_starts_a_new_repository() {
     let step = due(&world).expect("after an hour");
     let damaged = StepResult::Damaged(step.repository.clone(), "it is damaged".to_owned());
     request(&mut world, Request::ReportOfCluster(step, damaged)).expect("it is recorded");
-    assert!(cluster::is_failing(&world.view) && !is_backup_due(&world));
+    assert!(has_problem(&world) && !is_backup_due(&world));
     assert!(world.told(EventKind::BackupFailed)[0].contains("cannot back up its store"));
 
     world.pass(MINUTE * 2);
     let step = due(&world).expect("again");
     assert_eq!((step.repository.name.as_str(), &step.work), ("cluster.2", &StepDetails::Take { parent: None }));
     finish(&mut world, step);
-    assert!(!cluster::is_failing(&world.view));
+    assert!(!has_problem(&world));
 }
 
 #[test]

@@ -4,6 +4,7 @@ use super::overview::{is_broken, is_whole};
 use super::{Overall, Status};
 use regrow_app_planner::{DeployDetails, Progress};
 use regrow_model::{Kind, Name, Ref};
+use regrow_plan::{Problem, ProblemKind};
 use regrow_proxy_planner::RouteState;
 use std::collections::BTreeSet;
 
@@ -20,6 +21,7 @@ impl Status {
     /// The status for a caller who may view only these apps. Of the cluster it has the nodes, and a pause or an outage.
     pub fn of_apps(mut self, apps: &[DeployDetails]) -> Status {
         self.keep_objects_of(apps);
+        self.problems.retain(|it| !is_of_nodes(it) || matches!(it.kind, ProblemKind::Host | ProblemKind::Node));
         let mut healths = apps.iter().map(|app| self.health_of(app));
         let health = healths.find(|health| *health != Overall::Healthy).unwrap_or(Overall::Healthy);
         Status {
@@ -29,6 +31,7 @@ impl Status {
             node: self.node,
             store_outage: self.store_outage,
             health,
+            problems: self.problems,
             paused: self.paused,
             halting: self.halting,
             is_drill: self.is_drill,
@@ -50,6 +53,8 @@ impl Status {
     fn keep_objects_of(&mut self, apps: &[DeployDetails]) {
         let objects: BTreeSet<&Ref> = apps.iter().flat_map(|app| app.objects.iter().chain(&app.commands)).collect();
         let owns = |kind, name: &Name| objects.contains(&Ref::new(kind, name));
+        let is_app = |object: &Ref| apps.iter().any(|app| *object == Ref::new(Kind::Deploy, &app.status.name));
+        self.problems.retain(|it| objects.contains(&it.object) || is_app(&it.object) || is_of_nodes(it));
         self.deploys.retain(|deploy| apps.iter().any(|app| deploy.name == app.status.name));
         self.groups.retain(|group| owns(Kind::Group, &group.name));
         self.machine_groups.retain(|group| owns(Kind::Group, &group.name));
@@ -68,10 +73,8 @@ impl Status {
 
     /// The health of one app, by its own objects.
     pub fn health_of(&self, app: &DeployDetails) -> Overall {
-        let owns = |group: &Name| app.names(Kind::Group).any(|own| own == group);
-        let is_data_at_risk = self.databases.iter().any(|it| it.report.is_degraded() && owns(&it.group))
-            || self.data_backups.iter().any(|it| it.is_failing() && owns(&it.instance.group));
-        if is_data_at_risk { Overall::Degraded } else { self.convergence_of(app) }
+        let is_at_risk = self.problems.iter().any(|it| it.is_critical() && app.objects.contains(&it.object));
+        if is_at_risk { Overall::Degraded } else { self.convergence_of(app) }
     }
 
     /// How far the app's release is carried out.
@@ -93,4 +96,9 @@ impl Status {
             Overall::Healthy
         }
     }
+}
+
+/// Whether a problem is of the nodes or of the cluster, and so of no app.
+fn is_of_nodes(problem: &Problem) -> bool {
+    matches!(problem.object.kind, Kind::Node | Kind::Cluster)
 }

@@ -2,6 +2,7 @@
 
 use super::overview::Status;
 use super::terminal::{Paint, span};
+use regrow_ec2_planner::machines::MachineState;
 use regrow_ec2_planner::machines::MachineStatus;
 use std::fmt::Write;
 
@@ -21,12 +22,12 @@ pub(super) fn machine_groups(out: &mut String, status: &Status, paint: &Paint) {
         out.extend(refused.chain(group.problems.clone()).map(|line| format!("  {}\n", paint.paint("31", &line))));
         out.extend(group.notes.iter().map(|line| format!("  {}\n", paint.paint("33", line))));
         let mut machines: Vec<&MachineStatus> = group.machines.iter().collect();
-        machines.sort_by_key(|machine| machine.state == "serving" && machine.reason.is_none());
+        machines.sort_by_key(|machine| machine.state == MachineState::SERVING && machine.reason.is_none());
         for machine in machines.iter().take(LISTED_MAX) {
             let line = format!(
                 "  {}  {} {:<8} {:<9}  {:<12} {:<19}  {:<15} {}",
                 machine.name,
-                paint.state(&machine.state, 11),
+                paint.state(&machine.state.to_string(), 11),
                 span(status.at.since(machine.since)),
                 machine.market,
                 machine.pool.instance_type,

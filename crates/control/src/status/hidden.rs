@@ -17,10 +17,12 @@ impl Status {
     /// Replaces the texts that can quote a command line, a file, or the output of a program.
     pub fn hide_reasons(&mut self) {
         let mut texts: Vec<&mut String> = Vec::new();
+        texts.extend(self.problems.iter_mut().map(|problem| &mut problem.reason));
         for group in &mut self.groups {
-            // `rollout` is either the progress of an update, or the reason of its failure.
-            let failure = group.rollout.iter_mut().filter(|text| !text.starts_with("rolling to "));
-            texts.extend(group.refused.iter_mut().chain(failure));
+            texts.extend(&mut group.refused);
+            if group.has_failed_version {
+                texts.extend(&mut group.rollout);
+            }
             texts.extend(group.instances.iter_mut().flat_map(|instance| &mut instance.reason));
         }
         for service in &mut self.services {

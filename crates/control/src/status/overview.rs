@@ -3,7 +3,9 @@
 use super::backups::{self, BackupStatus};
 use super::drain::{Drained, Effect, drained};
 use super::services::{ServiceStatus, services};
+use super::states::{MemberState, TemplateState};
 use super::store_members::{self, StoreMemberStatus};
+use crate::features;
 use regrow_app_planner::{Deploy, DeployStatus, Progress};
 use regrow_backup_planner::{self as data_backup, BackupState, DataBackupStatus};
 use regrow_database_planner::{self as database, DatabaseStatus};
@@ -12,6 +14,7 @@ use regrow_ec2_planner::pool::{self, PoolStatus};
 use regrow_model::observed::{Inputs, Phase};
 use regrow_model::primary::PrimaryState;
 use regrow_model::{Digest, Entry, Held, InstanceId, Key, Name, Revision, Standing, Time, View, desired, observed};
+use regrow_plan::Problem;
 use regrow_proxy_planner::dns::{self, DnsProblem};
 use regrow_proxy_planner::{self as route, ProxyStatus, RouteState, RouteStatus};
 use regrow_scheduler::canary::CanaryStatus;
@@ -51,6 +54,9 @@ pub struct Status {
     /// `health` as the spec alone makes it, if that differs: see [`Status::convergence`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub health_of_spec: Option<Overall>,
+    /// All that is wrong, apart from the states of instances and members. The other fields have the details.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub problems: Vec<Problem>,
     /// Why planned changes are paused, when they are.
     pub paused: Option<String>,
     /// Everything is being stopped.
@@ -207,8 +213,8 @@ pub struct MemberStatus {
     pub name: Name,
     /// Where gossip reaches it.
     pub address: String,
-    /// `alive`, `left`, `failed`, or `dead`: by two sources.
-    pub state: String,
+    /// Whether it responds.
+    pub state: MemberState,
     /// Since when.
     pub since: Time,
     /// Why, when it is not alive.
@@ -234,12 +240,14 @@ pub struct GroupStatus {
     pub image: Option<String>,
     /// A rolling replacement under way or the version that was refused, for people.
     pub rollout: Option<String>,
+    /// `rollout` is about a version that has failed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_failed_version: bool,
     /// Why its service has no confirmed primary, if it needs one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub primary_problem: Option<String>,
     /// Every instance is of the version that the group is to have, and has been healthy for long enough to count. After
     /// a roll-back that is the last good version.
-    #[serde(default = "yes")]
     pub settled: bool,
     /// An instance without checks, of a new version or after a crash, has run for less than 5 s. `--wait` waits for that too.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -254,11 +262,6 @@ pub struct GroupStatus {
     pub instances: Vec<InstanceStatus>,
 }
 
-/// An agent of before did not say.
-fn yes() -> bool {
-    true
-}
-
 /// A template on a node.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct TemplateStatus {
@@ -266,8 +269,8 @@ pub struct TemplateStatus {
     pub name: Name,
     /// The node.
     pub node: Option<Name>,
-    /// One word for people: `loaded`, `written`, `changing` (its inputs have changed since), `waiting`, `refused`.
-    pub state: String,
+    /// How far its files are.
+    pub state: TemplateState,
     /// The set in place, short.
     pub digest: Option<String>,
     /// Since when.
@@ -305,40 +308,21 @@ pub fn status(view: &View, held: &[Held], now: Time) -> Status {
         .collect();
     let machine_groups = machines::statuses(view, now);
     let (routes, proxies) = (route::statuses(view), route::proxies(view));
-    let has_route = |state| routes.iter().any(|route| route.state == state);
     let network = network::statuses(view, now);
-    let pools = pool::statuses(view);
-    let of_instances = overall(view, &groups, &templates);
-    let health_with = |has_failing_route: bool| match of_instances {
+    let awaits_network = network.iter().any(|it| it.state != TunnelHealth::Connected);
+    let awaits_features = view.active_assignments().any(|(_, it)| network::has_old_address(view, it))
+        || routes.iter().any(|route| route.state == RouteState::Starting)
+        || proxies.iter().any(|proxy| !proxy.is_current)
+        || machine_groups.iter().any(|group| !group.settled);
+    let without_problems = match overall(view, &groups, &templates) {
         _ if view.unknown.keys().any(Key::is_of_spec) => Overall::Degraded,
-        _ if machine_groups.iter().any(MachineGroupStatus::is_degraded) => Overall::Degraded,
-        _ if pools.iter().any(PoolStatus::has_unattached_address) => Overall::Degraded,
-        _ if has_failing_route || proxies.iter().any(|it| it.problem.is_some()) => Overall::Degraded,
-        _ if network.iter().any(|it| it.state == TunnelHealth::Failing) => Overall::Degraded,
-        Overall::Healthy | Overall::Empty if network.iter().any(|it| it.state != TunnelHealth::Connected) => {
-            Overall::Changing
-        }
-        Overall::Healthy if view.active_assignments().any(|(_, it)| network::has_old_address(view, it)) => {
-            Overall::Changing
-        }
-        Overall::Healthy if has_route(RouteState::Starting) || proxies.iter().any(|it| !it.is_current) => {
-            Overall::Changing
-        }
-        Overall::Healthy if machine_groups.iter().any(|group| !group.settled) => Overall::Changing,
+        Overall::Healthy | Overall::Empty if awaits_network => Overall::Changing,
+        Overall::Healthy if awaits_features => Overall::Changing,
         health => health,
     };
-    let dns = dns::problems(view);
-    let of_spec = health_with(has_route(RouteState::Failing));
-    let mut failing = routes.iter().filter(|route| route.state == RouteState::Failing);
-    let databases = database::statuses(view);
-    let data_backups = data_backup::statuses(view);
-    let is_data_at_risk = databases.iter().any(|database| database.report.is_degraded())
-        || data_backups.iter().any(DataBackupStatus::is_failing);
-    let health = if is_data_at_risk || dns.iter().any(|problem| problem.is_stale) {
-        Overall::Degraded
-    } else {
-        health_with(failing.any(|route| proxies.is_empty() || !route::only_awaits_dns(view, &route.name)))
-    };
+    let problems = features::problems(view, now);
+    let health = if problems.iter().any(Problem::is_critical) { Overall::Degraded } else { without_problems };
+    let of_spec = if problems.iter().any(Problem::blocks_spec) { Overall::Degraded } else { without_problems };
     Status {
         cluster: view.cluster.as_ref().map(|cluster| cluster.name.clone()),
         revision: view.revision,
@@ -349,6 +333,7 @@ pub fn status(view: &View, held: &[Held], now: Time) -> Status {
         store_outage: None,
         health,
         health_of_spec: (of_spec != health).then_some(of_spec),
+        problems,
         paused: view.pause.as_ref().map(|pause| pause.why.clone()),
         halting: view.halt.is_some(),
         is_drill: view.is_drill(),
@@ -358,15 +343,15 @@ pub fn status(view: &View, held: &[Held], now: Time) -> Status {
         services,
         groups,
         machine_groups,
-        pools,
+        pools: pool::statuses(view),
         routes,
         proxies,
-        dns,
+        dns: dns::problems(view),
         network,
         templates,
         backups: backups::backups(view, now),
-        databases,
-        data_backups,
+        databases: database::statuses(view),
+        data_backups: data_backup::statuses(view),
         cluster_backups: data_backup::cluster_state(view),
         store_members: store_members::store_members(view),
         encryption: secret::problems(view),
@@ -384,10 +369,7 @@ pub(super) fn is_broken(group: &GroupStatus) -> bool {
     if group.primary_problem.is_some() && group.healthy >= group.size as usize {
         return true;
     }
-    group.instances.iter().any(|instance| {
-        instance.blocked
-            || matches!(instance.state.as_str(), "failing" | "backing off" | "exited" | "lost" | "unreachable")
-    })
+    group.instances.iter().any(|instance| instance.blocked || instance.state.is_broken())
 }
 
 pub(super) fn is_whole(group: &GroupStatus) -> bool {
@@ -408,13 +390,13 @@ fn overall(view: &View, groups: &[GroupStatus], templates: &[TemplateStatus]) ->
         let version = group.version();
         view.group_status.get(name).is_some_and(|status| status.bad.iter().any(|bad| bad.version == version))
     };
-    if view.groups.iter().any(is_refused) || Deploy::all(view).any(Deploy::has_never_worked) {
+    if view.groups.iter().any(is_refused) {
         return Overall::Degraded;
     }
     // Ignore the template records of a node that is gone: nothing updates them.
     let is_lost = |template: &TemplateStatus| template.node.as_ref().is_some_and(|node| !view.nodes.contains_key(node));
     let templates: Vec<&TemplateStatus> = templates.iter().filter(|template| !is_lost(template)).collect();
-    if groups.iter().any(is_broken) || templates.iter().any(|template| template.state == "refused") {
+    if groups.iter().any(is_broken) {
         return Overall::Degraded;
     }
     // Gossip here reports a node as failed, and that is not recorded yet: what it ran is still listed as healthy.
@@ -426,7 +408,7 @@ fn overall(view: &View, groups: &[GroupStatus], templates: &[TemplateStatus]) ->
     if view.members.iter().any(has_just_failed) || Deploy::all(view).any(is_deploying) {
         return Overall::Changing;
     }
-    if groups.iter().all(is_whole) && templates.iter().all(|template| template.state == "loaded") {
+    if groups.iter().all(is_whole) && templates.iter().all(|template| template.state == TemplateState::Loaded) {
         Overall::Healthy
     } else {
         Overall::Changing
@@ -469,12 +451,16 @@ fn members(view: &View, now: Time) -> Vec<MemberStatus> {
     let on_other_store: BTreeSet<&Name> = member::on_other_store(view, now).collect();
     let status = |(name, member): (&Name, &Entry<observed::Member>)| {
         let alive = member.standing == Standing::Alive;
-        let is_dead = member.standing == Standing::Failed && view.is_lost(name);
-        let state = if is_dead { "dead" } else { member.standing.as_str() };
+        let state = match member.standing {
+            Standing::Alive => MemberState::Alive,
+            Standing::Left => MemberState::Left,
+            Standing::Failed if view.is_lost(name) => MemberState::Lost,
+            Standing::Failed => MemberState::Failed,
+        };
         MemberStatus {
             name: name.clone(),
             address: member.address.clone(),
-            state: state.to_owned(),
+            state,
             since: member.since,
             reason: (!alive).then(|| member.why.clone()),
             on_other_store: on_other_store.contains(&name),
@@ -536,6 +522,7 @@ fn group_status(
         size,
         healthy: instances.iter().filter(|instance| instance.healthy).count(),
         version: version.map_or_else(|| "-".to_owned(), |version| version.short()),
+        has_failed_version: refused.is_some(),
         rollout: refused.or(rolling),
         primary_problem: PrimaryState::problem_of_group(view, name).map(|problem| problem.to_string()),
         settled: standing.settled,
@@ -552,15 +539,15 @@ fn is_current(view: &View, template: Revision, loaded: &Inputs) -> bool {
     loaded.template == template && loaded.services.iter().all(|(service, revision)| index(service) == *revision)
 }
 
-/// The word for the state of a template on a node: see [`TemplateStatus::state`]. `template`: the revision of its record.
-pub(crate) fn template_state(view: &View, template: Revision, status: &observed::Template) -> &'static str {
+/// The state of a template on a node. `template`: the revision of its record.
+pub(crate) fn template_state(view: &View, template: Revision, status: &observed::Template) -> TemplateState {
     match (&status.problem, &status.written, &status.loaded) {
-        (Some(_), _, _) => "refused",
+        (Some(_), _, _) => TemplateState::Refused,
         (None, Some(written), Some(loaded)) if written.digest == loaded.digest => {
-            if is_current(view, template, &loaded.inputs) { "loaded" } else { "changing" }
+            if is_current(view, template, &loaded.inputs) { TemplateState::Loaded } else { TemplateState::Changing }
         }
-        (None, Some(_), _) => "written",
-        (None, None, _) => "waiting",
+        (None, Some(_), _) => TemplateState::Written,
+        (None, None, _) => TemplateState::Waiting,
     }
 }
 
@@ -574,14 +561,14 @@ fn templates(view: &View) -> Vec<TemplateStatus> {
             TemplateStatus {
                 name: name.clone(),
                 node: Some(node.clone()),
-                state: state.to_owned(),
+                state,
                 digest: status.written.as_ref().map(|written| written.digest.short()),
                 since: status.loaded.as_ref().or(status.written.as_ref()).map(|set| set.at),
                 problem: status.problem.as_ref().map(|problem| problem.reason.clone()),
             }
         }));
         if all.len() == before {
-            let state = "waiting".to_owned();
+            let state = TemplateState::Waiting;
             all.push(TemplateStatus {
                 name: name.clone(),
                 node: None,

@@ -1,6 +1,7 @@
 //! The status as a person reads it.
 
 use super::overview::{MemberStatus, Overall, Status, TemplateStatus};
+use super::states::MemberState;
 use super::terminal::{Paint, indent, span};
 use super::usage::Usage;
 use super::{cloud, data_backups, databases, instances, routes};
@@ -88,7 +89,7 @@ fn text(status: &Status, usage: &Usage, layout: Layout, colour: bool) -> String 
         for template in templates {
             let digest = template.digest.as_deref().unwrap_or("-");
             let since = template.since.map(|at| format!("{} ago", span(status.at.since(at)))).unwrap_or_default();
-            let state = paint.state(&template.state, 9);
+            let state = paint.state(template.state.as_str(), 9);
             let node = template.node.as_ref().filter(|_| status.nodes.len() > 1);
             let node = node.map(|node| format!("  {node}")).unwrap_or_default();
             let digest = paint.dim(&format!("{digest:<8}"));
@@ -183,8 +184,7 @@ fn header(out: &mut String, status: &Status, paint: &Paint) {
     }
 }
 
-/// Nodes that run no instances, or fail to keep or back up the store, and members that are not as they should be. One that
-/// was removed is not missing.
+/// Nodes that run no instances, problems, and members that are not as they should be. One that was removed is not missing.
 fn members(out: &mut String, status: &Status, paint: &Paint) {
     for node in status.nodes.iter().filter(|node| node.goal.is_some()) {
         let state = match (node.goal, node.leaving.len()) {
@@ -195,31 +195,25 @@ fn members(out: &mut String, status: &Status, paint: &Paint) {
         };
         let _ = writeln!(out, "node/{}  {}", node.name, paint.paint("33", &state));
     }
-    for node in &status.nodes {
-        out.extend(node.problems.iter().map(|it| format!("node/{}  {}: {it}\n", node.name, paint.paint("31", "sick"))));
-    }
-    for member in &status.store_members {
-        if let Some(problem) = &member.problem {
-            let _ = writeln!(out, "node/{}  {} {problem}", member.node, paint.paint("31", "store member"));
-        }
-    }
-    for problem in &status.encryption {
-        let _ = writeln!(out, "{}  {}: {}", problem.object, paint.paint("31", "encryption"), problem.why);
-    }
-    for backup in &status.backups {
-        if let Some(problem) = &backup.problem {
-            let _ = writeln!(out, "node/{}  {}: {problem}", backup.node, paint.paint("31", "store backup"));
-        }
-    }
+    problems(out, status, paint);
     for member in status.members.iter().filter(|member| member.on_other_store) {
         let _ = writeln!(out, "node/{}  {}", member.name, paint.paint("31", OTHER_STORE));
     }
     let is_node = |name: &Name| status.nodes.iter().any(|node| node.name == *name);
-    let is_removed = |member: &MemberStatus| member.state == "left" && !is_node(&member.name);
-    for member in status.members.iter().filter(|member| member.state != "alive" && !is_removed(member)) {
+    let is_removed = |member: &MemberStatus| member.state == MemberState::Left && !is_node(&member.name);
+    for member in status.members.iter().filter(|member| member.state != MemberState::Alive && !is_removed(member)) {
         let since = span(status.at.since(member.since));
         let reason = member.reason.as_deref().unwrap_or_default();
-        let state = paint.state(if member.state == "dead" { "failed" } else { member.state.as_str() }, 0);
+        let state = paint.state(member.state.as_str(), 0);
         let _ = writeln!(out, "node/{}  {state} for {since}: {reason}", member.name);
+    }
+}
+
+/// The problems that no section shows.
+fn problems(out: &mut String, status: &Status, paint: &Paint) {
+    for problem in &status.problems {
+        let Some(label) = problem.kind.label() else { continue };
+        let _ = writeln!(out, "{}  {}: {}", problem.object, paint.paint("31", label), problem.reason);
+        out.extend(problem.hint.iter().map(|hint| format!("  fix: {hint}\n")));
     }
 }

@@ -24,10 +24,12 @@ mod inputs;
 mod lookups;
 mod outcome;
 pub(crate) mod plan;
+mod problems;
 mod set;
 
 pub use lookups::{lookups, render_with_lookups};
 pub use outcome::{forget, outcome, remember};
+pub(crate) use problems::problems;
 pub(crate) use regrow_render::RenderError;
 pub use regrow_render::keys::watched;
 pub use regrow_render::validate;

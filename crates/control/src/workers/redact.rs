@@ -1,7 +1,7 @@
 //! A record as a worker gets it: without the parts that only other nodes need.
 
 use regrow_model::registry::Checks;
-use regrow_model::spec::{Check, CheckKind};
+use regrow_model::spec::{Check, CheckKind, Spec};
 use regrow_model::{Entry, Key, View, desired, observed};
 use serde::Serialize;
 use std::sync::Arc;
@@ -52,30 +52,11 @@ pub(super) fn json(view: &View, key: &Key, with_details: bool) -> Option<Arc<[u8
     }
 }
 
+/// Only the sections that are named here reach workers.
 fn for_workers(cluster: &mut desired::Cluster) {
-    let desired::Cluster {
-        store,
-        backups,
-        pools,
-        access,
-        scripts,
-        notify,
-        chat,
-        dashboards,
-        name: _,
-        root: _,
-        governor: _,
-        logs: _,
-        proxy: _,
-        network: _,
-        runtimes: _,
-        registries: _,
-        is_drill: _,
-        cause: _,
-        at: _,
-    } = cluster;
-    (*store, *pools, *access, *scripts, *notify, *chat, *dashboards) = Default::default();
-    *backups = None;
+    let empty = desired::Cluster::of(&Spec::empty(&cluster.name), &cluster.root, cluster.cause.clone(), cluster.at);
+    let desired::Cluster { governor, logs, proxy, network, runtimes, registries, is_drill, .. } = cluster.clone();
+    *cluster = desired::Cluster { governor, logs, proxy, network, runtimes, registries, is_drill, ..empty };
 }
 
 fn without_jobs(group: &mut observed::Group) {

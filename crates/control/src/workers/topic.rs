@@ -83,29 +83,7 @@ impl Topic {
             Key::DesiredRoute(_) | Key::Certificate(_) | Key::ProxyKeys => vec![Topic::Routes],
             Key::DesiredDeploy(name) | Key::Deploy(name) | Key::Release(name, _) => vec![Topic::Deploy(name.clone())],
             Key::Secret(name) => vec![Topic::Secret(name.clone())],
-            Key::Pause
-            | Key::DnsName(_)
-            | Key::DesiredMachines(_)
-            | Key::DesiredJob(_)
-            | Key::DesiredSchedule(_)
-            | Key::DesiredWorker(_)
-            | Key::StoreMembers
-            | Key::StoreMember(_)
-            | Key::Machines(_)
-            | Key::Pool(_)
-            | Key::Backup(_)
-            | Key::DataBackup(_)
-            | Key::Database(_)
-            | Key::ClusterBackups
-            | Key::BackupStop(_)
-            | Key::Restore(_)
-            | Key::RecoveryKey
-            | Key::Governor(_)
-            | Key::Commit(..)
-            | Key::Keyring
-            | Key::NodeKeys(_)
-            | Key::Event(_)
-            | Key::Listing(_) => Vec::new(),
+            _ => Vec::new(),
         };
         topics.extend(Topic::with_details(key));
         topics

@@ -68,6 +68,9 @@ pub struct DeployState {
     pub without_preview: Option<usize>,
     /// Why the forge did not take the last status.
     pub status_error: Option<String>,
+    /// By route, the sites whose first page was an error at the last request, and what that error was.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub failing_sites: BTreeMap<Name, String>,
     /// Since when each object differs from `current`. Edited files are listed under the deploy itself.
     pub drift: BTreeMap<Ref, Time>,
     /// Grows with each order to the nodes to restore edited files.

@@ -163,8 +163,10 @@ impl Holder {
             group,
             _lock: lock,
         };
-        holder.note(&format!("{} incarnation {} started as pid {}", order.instance, order.incarnation, process.pid));
-        problem.iter().for_each(|problem| holder.note(problem));
+        // One note for the start and one for the exit: `regrow deploy` counts them to know that it has all output.
+        let problem = problem.map(|problem| format!("; {problem}")).unwrap_or_default();
+        let start = format!("{} incarnation {} started as pid {}", order.instance, order.incarnation, process.pid);
+        holder.note(&format!("{start}{problem}"));
         Ok(holder)
     }
 

@@ -8,7 +8,7 @@ use regrow_client::exit::{Code, Failure, print, print_json, say};
 use regrow_client::plan::{differences, print_plan};
 use regrow_client::target::Target;
 use regrow_control::apply::{DroppedProtections, keeps_protections};
-use regrow_control::status::{GroupStatus, Overall, Status};
+use regrow_control::status::{GroupStatus, MemberState, Overall, Status, TemplateState};
 use regrow_model::{Name, Revision};
 use regrow_plan::{Difference, Unconfirmed};
 use regrow_proxy_planner::RouteState;
@@ -183,7 +183,7 @@ pub(super) async fn until_healthy(target: &Target, since: Option<Revision>, wait
 /// A node whose failure is not handled yet: it is still counted, or its instances are.
 fn failed_node(status: &Status) -> Option<&Name> {
     let is_node = |name: &Name| status.nodes.iter().any(|node| node.name == *name);
-    let members = status.members.iter().filter(|member| member.state == "failed" && is_node(&member.name));
+    let members = status.members.iter().filter(|member| member.state == MemberState::Failed && is_node(&member.name));
     let instances = status.groups.iter().flat_map(|group| &group.instances).map(|instance| &instance.node);
     members.map(|member| &member.name).chain(instances.filter(|node| !is_node(node))).next()
 }
@@ -265,10 +265,11 @@ fn unfinished(status: &Status) -> Vec<String> {
         format!("group/{}: {why}", group.name)
     };
     let groups = status.groups.iter().filter(|group| !group.settled || group.watched).map(group);
-    let templates = status.templates.iter().filter(|template| template.state != "loaded").map(|template| {
-        let why = template.problem.as_ref().map(|problem| format!(": {problem}")).unwrap_or_default();
-        format!("template/{} is {}{why}", template.name, template.state)
-    });
+    let templates =
+        status.templates.iter().filter(|template| template.state != TemplateState::Loaded).map(|template| {
+            let why = template.problem.as_ref().map(|problem| format!(": {problem}")).unwrap_or_default();
+            format!("template/{} is {}{why}", template.name, template.state)
+        });
     let deploys = status.deploys.iter().filter_map(|it| Some(format!("deploy/{}: {}", it.name, it.notes.first()?)));
     let machines = status.machine_groups.iter().filter(|it| !it.settled);
     let proxies = status.proxies.iter().filter(|it| it.problem.is_some() || !it.is_current);

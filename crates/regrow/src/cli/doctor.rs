@@ -11,7 +11,8 @@ use serde::Serialize;
 ///
 /// Between nodes: UDP and TCP ports in both directions, MTU, clock skew and name resolution.
 /// On each node: time synchronisation, open files, disk, memory, denials by SELinux or
-/// AppArmor, and Docker. It changes nothing. Exits with code 1 if there is a problem.
+/// AppArmor, and Docker. The leader adds the problems of routes, databases, backups and apps.
+/// It changes nothing. Exits with code 1 if there is a problem.
 ///
 /// Examples:
 ///   regrow doctor

@@ -12,7 +12,7 @@ pub(crate) use regrow_client::node::until_gone;
 use regrow_client::target::Target;
 use regrow_cluster::cli::NodeCommand;
 use regrow_cluster::cli::removal::{Expulsion, TokenPolicy, say_if_only_holder};
-use regrow_control::status::{Drained, Effect, NodeStatus, Status};
+use regrow_control::status::{Drained, Effect, MemberState, NodeStatus, Status};
 use regrow_model::Name;
 use regrow_model::registry::Health;
 use std::collections::{BTreeMap, BTreeSet};
@@ -277,7 +277,7 @@ async fn remove(client: &Client, name: &Name, drained: &[Drained], wait: Duratio
     if !here {
         // One that had just failed could not leave by itself.
         let status: Status = client.get("/api/status").await?;
-        if status.members.iter().any(|member| member.name == *name && matches!(&*member.state, "failed" | "dead")) {
+        if status.members.iter().any(|member| member.name == *name && member.state.has_failed()) {
             remove_failed(client, name, wait).await?;
         }
     }
@@ -313,7 +313,7 @@ async fn remove_failed(client: &Client, name: &Name, wait: Duration) -> Result<(
         loop {
             let status: Status = client.get("/api/status").await?;
             let member = status.members.iter().find(|member| member.name == *name);
-            if member.is_none_or(|member| member.state == "left") {
+            if member.is_none_or(|member| member.state == MemberState::Left) {
                 return Ok(());
             }
             tokio::time::sleep(Duration::from_millis(100)).await;
@@ -383,16 +383,17 @@ async fn say_registered(client: &Client, node: &Name) {
 }
 
 fn list(status: &Status) -> String {
-    let failed = status.members.iter().filter(|member| !matches!(member.state.as_str(), "alive" | "left"));
+    let failed = status.members.iter().filter(|member| member.state.has_failed());
     let failed = failed.filter(|member| !status.nodes.iter().any(|node| node.name == member.name));
     let mut rows =
         vec![["NODE", "STATE", "ADDRESS", "INSTANCES", "VERSION", "ROLE", "TAGS"].map(str::to_owned).to_vec()];
     for node in &status.nodes {
-        let member = status.members.iter().find(|member| member.name == node.name && member.state != "alive");
+        let member =
+            status.members.iter().find(|member| member.name == node.name && member.state != MemberState::Alive);
         let tags: Vec<String> = node.tags.iter().map(|(tag, value)| format!("{tag}={value}")).collect();
         rows.push(vec![
             node.name.to_string(),
-            member.map_or_else(|| state(node).to_owned(), |member| member.state.clone()),
+            member.map_or_else(|| state(node).to_owned(), |member| member.state.to_string()),
             node.address.clone(),
             node.instances.to_string(),
             node.version.clone(),
@@ -401,7 +402,7 @@ fn list(status: &Status) -> String {
         ]);
     }
     for member in failed {
-        let state = if member.state == "dead" { "failed" } else { member.state.as_str() };
+        let state = member.state.as_str();
         let address = member.address.rsplit_once(':').map_or(member.address.as_str(), |(ip, _)| ip);
         rows.push([member.name.as_str(), state, address, "-", "-", "-", ""].map(str::to_owned).to_vec());
     }

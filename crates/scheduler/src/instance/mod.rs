@@ -17,6 +17,7 @@ mod hooks;
 mod outcome;
 mod prepare;
 mod start;
+pub mod state;
 pub mod status;
 mod stop;
 

@@ -1,5 +1,6 @@
 //! An instance as the commands, the API and the web page show it.
 
+use super::state::InstanceState;
 use crate::exit::unasked;
 use crate::image;
 use crate::lifecycle::slow_loop;
@@ -28,8 +29,8 @@ pub struct InstanceStatus {
     pub phase: Option<Phase>,
     /// Whether it serves.
     pub healthy: bool,
-    /// One word for people: `healthy`, `starting`, `failing`, `draining`, `stopping`, `backing off`, `exited`, `unreachable`, `lost`.
-    pub state: String,
+    /// Its state.
+    pub state: InstanceState,
     /// Its role while it is healthy, if its service has a primary.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub role: Option<observed::Role>,
@@ -55,13 +56,13 @@ pub struct InstanceStatus {
     pub reason: Option<String>,
 }
 
-/// Whether an instance serves, and the word for its state: see [`InstanceStatus::state`].
+/// Whether an instance serves, and its state.
 pub fn instance_state(
     view: &View,
     id: &InstanceId,
     assignment: &desired::Assignment,
     now: Time,
-) -> (bool, &'static str) {
+) -> (bool, InstanceState) {
     let phase = seen(view, id, assignment).map(|seen| seen.phase);
     let endpoint = endpoint(view, id, assignment);
     let is_unreachable = view.is_unreachable(&assignment.node) || is_missing(view, &assignment.node);
@@ -69,20 +70,20 @@ pub fn instance_state(
     let healthy =
         view.is_healthy(id) && !(is_unreachable && (endpoint.is_none() || is_missing(view, &assignment.node)));
     if healthy && slow_loop::is_looping(view, &id.group, assignment) {
-        return (false, "failing");
+        return (false, InstanceState::Failing);
     }
     let state = match (phase, endpoint.map(|endpoint| endpoint.state)) {
-        (Some(_), _) if view.is_lost(&assignment.node) => "lost",
-        (Some(_), _) if !healthy && is_unreachable => "unreachable",
-        (Some(Phase::Running), Some(EndpointState::Draining)) => "draining",
-        (Some(Phase::Running), Some(EndpointState::Failing)) => "failing",
-        (Some(Phase::Running), _) if healthy => "healthy",
-        (Some(Phase::Running | Phase::Starting), _) => "starting",
-        (Some(Phase::Stopping), _) => "stopping",
-        (Some(Phase::Exited), _) if assignment.goal != desired::Goal::Run => "stopped",
-        (Some(Phase::Exited), _) => "exited",
-        (None, _) if assignment.not_before > now => "backing off",
-        (None, _) => "waiting",
+        (Some(_), _) if view.is_lost(&assignment.node) => InstanceState::Lost,
+        (Some(_), _) if !healthy && is_unreachable => InstanceState::Unreachable,
+        (Some(Phase::Running), Some(EndpointState::Draining)) => InstanceState::Draining,
+        (Some(Phase::Running), Some(EndpointState::Failing)) => InstanceState::Failing,
+        (Some(Phase::Running), _) if healthy => InstanceState::Healthy,
+        (Some(Phase::Running | Phase::Starting), _) => InstanceState::Starting,
+        (Some(Phase::Stopping), _) => InstanceState::Stopping,
+        (Some(Phase::Exited), _) if assignment.goal != desired::Goal::Run => InstanceState::Stopped,
+        (Some(Phase::Exited), _) => InstanceState::Exited,
+        (None, _) if assignment.not_before > now => InstanceState::BackingOff,
+        (None, _) => InstanceState::Waiting,
     };
     (healthy, state)
 }
@@ -154,7 +155,7 @@ pub fn instance(view: &View, id: &InstanceId, assignment: &desired::Assignment, 
         goal: assignment.goal,
         phase,
         healthy,
-        state: state.to_owned(),
+        state,
         pid: process.filter(|_| phase == Some(Phase::Running)).map(|process| process.pid),
         container: match seen.and_then(|seen| seen.handle).filter(|_| phase == Some(Phase::Running)) {
             Some(Handle::Docker(container)) => Some(container.id.short()),

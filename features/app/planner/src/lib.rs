@@ -30,6 +30,7 @@ mod nodes;
 mod operation;
 mod previews;
 mod privileges;
+mod problems;
 mod request;
 mod rollout;
 mod running;
@@ -53,6 +54,7 @@ pub use inputs::{ReleaseInputs, rootless_user};
 pub use operation::{Operation, scale_group};
 pub use previews::is_of_preview;
 pub use privileges::MissingPrivileges;
+pub use problems::problems;
 pub use request::Request;
 pub use splits::SplitData;
 pub use status::{DeployDetails, DeployStatus, Progress};
@@ -60,6 +62,7 @@ pub use step::Step;
 pub use upload::{Upload, UploadSettings};
 
 use edit::Edit;
+use regrow_model::app::DeployState;
 use regrow_model::{CauseId, Digest, Plan, Time, View};
 
 /// The next step of each deploy: records only.
@@ -80,4 +83,13 @@ pub fn plan(view: &View, now: Time) -> Plan {
         edit.add_to(&mut plan);
     }
     plan
+}
+
+/// Whether [`plan`] follows instances, templates and proxies, as a rollout does. Drift waits for the end of a pause.
+pub fn is_watching(view: &View) -> bool {
+    let is_active = |state: &DeployState| {
+        let awaits_resume = view.pause.is_some() && !state.drift.is_empty();
+        state.rollout.is_some() || state.back.is_some() || awaits_resume
+    };
+    view.deploy_states.values().any(|state| is_active(state))
 }

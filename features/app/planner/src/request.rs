@@ -4,6 +4,7 @@ use super::deploy::Deploy;
 use super::edit::{Edit, shortened};
 use super::error::Reason;
 use super::history::{self, Fetched, next_to_build};
+use super::sites::{self, SiteResult};
 use super::{nodes, previews, rollout, upload, written};
 use crate::DeployError;
 use regrow_model::app::{App, Checkout, Release, ReleaseId, SiteRequest, Source, Verdict};
@@ -74,6 +75,8 @@ pub enum Request {
         /// Why another one failed.
         error: Option<String>,
     },
+    /// An agent has requested the sites of these routes. The other routes do not fail.
+    Visited(BTreeMap<Name, SiteResult>),
     /// The files on a node have changed.
     CheckedOut(Name, Checkout),
 }
@@ -124,6 +127,7 @@ impl Request {
                 }
                 edit.state.status_error = error.as_deref().map(shortened);
             }
+            Request::Visited(results) => edit.state.failing_sites = sites::still_failing(&state.failing_sites, results),
             Request::CheckedOut(node, checkout) => {
                 edit.recorded.changes.push(Change::Put(Record::Checkout(name.clone(), node.clone(), checkout.clone())));
             }

@@ -6,7 +6,7 @@ use regrow_model::app::{Release, SiteRequest};
 use regrow_model::observed::EndpointState;
 use regrow_model::spec::{CheckKind, Route, RouteProtocol};
 use regrow_model::{Definition, Kind, Name, Ref};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A request for the running release. If that responds without an error, the new instances of `service` must too.
 #[derive(Clone, Debug)]
@@ -17,6 +17,33 @@ pub struct Baseline {
     pub request: SiteRequest,
     /// The address and the port of a running instance. `None`: the site is new, and its instances must respond in any case.
     pub running: Option<(String, u16)>,
+}
+
+/// What a request through a proxy says about a site.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum SiteResult {
+    /// Visitors get its first page, or a check of its own says that it works.
+    Works,
+    /// Visitors get this error.
+    Fails(String),
+    /// The proxy did not respond, which says nothing about the app.
+    Unknown,
+}
+
+/// The sites that fail after new requests, each with its error.
+pub(super) fn still_failing(
+    before: &BTreeMap<Name, String>,
+    results: &BTreeMap<Name, SiteResult>,
+) -> BTreeMap<Name, String> {
+    let failing = results.iter().filter_map(|(route, result)| {
+        let error = match result {
+            SiteResult::Works => return None,
+            SiteResult::Fails(error) => error,
+            SiteResult::Unknown => before.get(route)?,
+        };
+        Some((route.clone(), error.clone()))
+    });
+    failing.collect()
 }
 
 /// The request for the first page of a route, as a visitor sends it. `None`: the route serves no web pages.

@@ -1,7 +1,7 @@
 //! The routes of the everyday commands that make no release.
 
 use super::http::Backend;
-use crate::client::sites;
+use crate::client::sites::{self, Sites};
 use crate::wire::SiteResponse;
 use axum::extract::{Path, State};
 use axum::{Extension, Json};
@@ -60,5 +60,5 @@ pub(super) async fn visit(
     backend: State<Backend>,
     Path(app): Path<String>,
 ) -> Result<Json<Vec<SiteResponse>>, Refusal> {
-    Ok(Json(sites::visit(&backend.agent, name(&app)?).await?))
+    Ok(Json(sites::visit(&backend.agent, name(&app)?, Sites::All).await?))
 }

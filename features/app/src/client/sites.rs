@@ -4,18 +4,27 @@ use crate::wire::SiteResponse;
 use futures_util::future::join_all;
 use regrow_agent::Agent;
 use regrow_api::AgentError;
-use regrow_app_planner::{Deploy, sites};
+use regrow_app_planner::sites::{self, SiteResult};
+use regrow_app_planner::{Deploy, Request};
+use regrow_control::reconcile::Command;
 use regrow_http::authority;
 use regrow_model::app::{App, Release, SiteRequest};
 use regrow_model::spec::CheckKind;
 use regrow_model::{Name, View};
-use regrow_node::visit_site;
+use regrow_node::{SiteError, visit_site};
 use regrow_scheduler::proxies;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 const TIMEOUT: Duration = Duration::from_secs(8);
 const BAD_REQUEST: u16 = 400;
+
+/// The sites of an app that get a request.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Sites {
+    All,
+    Failing,
+}
 
 /// A request through a proxy.
 struct Visit {
@@ -44,35 +53,55 @@ pub(crate) async fn working_requests(agent: &Agent, app: &Name, next: &Release) 
     join_all(tried).await.into_iter().flatten().collect()
 }
 
-/// Requests each site from one of the cluster's proxies. DNS may not point there yet.
-pub(crate) async fn visit(agent: &Agent, app: Name) -> Result<Vec<SiteResponse>, AgentError> {
+/// Requests sites from one of the cluster's proxies, because DNS may not point there yet. Records which of them fail.
+pub(crate) async fn visit(agent: &Agent, app: Name, sites: Sites) -> Result<Vec<SiteResponse>, AgentError> {
     let node = agent.node.clone();
-    let visits = agent.report(move |snapshot| visits(&snapshot.view, &app, &node)).await?;
-    Ok(join_all(visits.into_iter().flatten().map(Visit::make)).await)
+    let name = app.clone();
+    let visits = agent.report(move |snapshot| visits(&snapshot.view, &name, &node, sites)).await?;
+    let Some(visits) = visits else { return Ok(Vec::new()) };
+    let (responses, results): (Vec<_>, Vec<_>) =
+        join_all(visits.into_iter().map(Visit::make)).await.into_iter().unzip();
+    let results = responses.iter().map(|response| response.route.clone()).zip(results).collect();
+    agent.command(Command::Deploy(app, Box::new(Request::Visited(results)))).await?;
+    Ok(responses)
 }
 
 impl Visit {
-    async fn make(self) -> SiteResponse {
+    async fn make(self) -> (SiteResponse, SiteResult) {
         let Visit { route, request, proxy, mut is_only_evidence, check_path } = self;
-        let result = visit_site(&request, &proxy, TIMEOUT).await;
-        tracing::debug!("route/{route} at {proxy} responds with {result:?}");
+        let response = visit_site(&request, &proxy, TIMEOUT).await;
+        tracing::debug!("route/{route} at {proxy} responds with {response:?}");
         // A check that passes only without the domain says nothing about visitors.
-        if let (Ok(BAD_REQUEST), Some(path)) = (&result, check_path) {
+        if let (Ok(BAD_REQUEST), Some(path)) = (&response, check_path) {
             is_only_evidence = visit_site(&SiteRequest { path, ..request }, &proxy, TIMEOUT).await == Ok(BAD_REQUEST);
         }
-        let error = result.as_ref().err().map(ToString::to_string);
-        SiteResponse { route, status: result.ok(), error, is_only_evidence }
+        let result = match &response {
+            // An API with a check of its own may refuse a request without parameters.
+            Ok(BAD_REQUEST) if !is_only_evidence => SiteResult::Works,
+            Ok(status) if SiteRequest::is_error(*status) => {
+                SiteResult::Fails(format!("its first page responds with status {status}"))
+            }
+            Ok(_) => SiteResult::Works,
+            Err(error @ SiteError::EndlessRedirect) => SiteResult::Fails(error.to_string()),
+            Err(SiteError::NoResponse(_)) => SiteResult::Unknown,
+        };
+        let error = response.as_ref().err().map(ToString::to_string);
+        (SiteResponse { route, status: response.ok(), error, is_only_evidence }, result)
     }
 }
 
-fn visits(view: &View, app: &Name, this_node: &Name) -> Option<Vec<Visit>> {
-    let release = App::of(view, app)?.current();
+/// `None`: the app is gone, or no node runs a proxy.
+fn visits(view: &View, app: &Name, this_node: &Name, sites: Sites) -> Option<Vec<Visit>> {
+    let app = App::of(view, app)?;
+    let release = app.current();
     let settings = view.cluster.as_ref().map(|cluster| cluster.proxy.clone()).unwrap_or_default();
     let mut nodes = [this_node].into_iter().chain(view.nodes.keys());
     let node = view.nodes.get(nodes.find(|node| proxies::runs_proxy(view, node) && !view.is_unreachable(node))?)?;
     let fixed = settings.address.filter(|address| !address.is_unspecified());
     let address = fixed.map_or_else(|| node.address.clone(), |address| address.to_string());
-    let visits = release.routes().filter(|(_, route)| route.maintenance.is_none()).filter_map(|(name, route)| {
+    let is_wanted = |name: &Name| sites == Sites::All || app.state.failing_sites.contains_key(name);
+    let routes = release.routes().filter(|(name, route)| is_wanted(name) && route.maintenance.is_none());
+    let visits = routes.filter_map(|(name, route)| {
         let service =
             route.service.as_ref().filter(|service| view.endpoints.get(*service).is_some_and(|all| !all.is_empty()))?;
         let request = sites::first_page(route)?;

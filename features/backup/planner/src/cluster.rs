@@ -70,12 +70,6 @@ pub fn claim_repository(generation: u32) -> String {
     format!("{REPOSITORY}.restore-{generation}")
 }
 
-/// Whether a step of the cluster's backups fails.
-pub fn is_failing(view: &View) -> bool {
-    let has_failures = view.cluster_backups.as_ref().is_some_and(|known| !known.catalog.failures.is_empty());
-    has_failures && slot::settings(view).to.is_some()
-}
-
 /// The record with a user's request. `None`: there is no target, or no backup to verify.
 pub(super) fn request(view: &View, step: BackupStep) -> Option<Record> {
     let place = BackupPlace::Offsite(slot::settings(view).to?);

@@ -13,6 +13,7 @@ mod catalog;
 pub mod cluster;
 mod error;
 pub mod method;
+mod problems;
 pub mod recovery;
 mod repository;
 mod request;
@@ -26,11 +27,10 @@ mod work;
 
 pub use catalog::{StepReport, StepResult, TemporarySnapshot};
 pub use error::BackupError;
+pub use problems::problems;
 pub use repository::{Relay, may_use_repository};
 pub use request::Request;
 pub use selection::Selection;
-pub use status::{
-    BackupListing, BackupState, DataBackupStatus, cluster_state, explained, is_failing, listing, statuses,
-};
+pub use status::{BackupListing, BackupState, DataBackupStatus, cluster_state, explained, listing, statuses};
 pub use stop::StopProgress;
 pub use work::StepDetails;

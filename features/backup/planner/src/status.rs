@@ -98,7 +98,7 @@ impl BackupState {
 impl DataBackupStatus {
     /// Whether its newest backup is missing, or has failed its test.
     pub fn is_failing(&self) -> bool {
-        [BackupStep::Take, BackupStep::Verify].iter().any(|step| self.state.problems.contains_key(step))
+        self.state.problems.keys().any(|step| step.protects_data())
     }
 
     fn of(view: &View, slot: &DataSlot) -> DataBackupStatus {
@@ -145,15 +145,6 @@ pub fn listing(view: &View, selection: &Selection, now: Time) -> BackupListing {
         cluster: cluster_state(view),
         awaiting_restore: awaiting_restore(view, &slots),
     }
-}
-
-/// Whether a step fails for one of a group's slots that gets regular backups.
-pub fn is_failing(view: &View, group: &Name) -> bool {
-    let has_failures = |id: &InstanceId| view.data_backups.get(id).is_some_and(|catalog| !catalog.failures.is_empty());
-    let is_failing_slot = |slot: &DataSlot| slot.id.group == *group && slot.is_backed_up && has_failures(&slot.id);
-    // Most groups have no failure, and need no list of all slots.
-    view.data_backups.keys().any(|id| id.group == *group && has_failures(id))
-        && slot::all(view).iter().any(is_failing_slot)
 }
 
 /// The slots that get regular backups.

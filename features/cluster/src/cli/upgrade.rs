@@ -11,7 +11,7 @@ use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, print, say};
 use regrow_client::ssh::{Ssh, SshHost};
 use regrow_client::target::Target;
-use regrow_control::status::{NodeStatus, Status};
+use regrow_control::status::{MemberState, NodeStatus, Status};
 use regrow_model::{Name, format};
 use regrow_text::{columns, counted};
 use std::collections::BTreeSet;
@@ -90,7 +90,7 @@ impl Upgrade {
         print_plan(&nodes)?;
         let remotes = nodes.iter().map(|upgrade| (&upgrade.node.name, &upgrade.remote));
         let programs = ProgramUpdates::find(remotes, &packages.release).await?;
-        for member in status.members.iter().filter(|it| matches!(&*it.state, "failed" | "dead")) {
+        for member in status.members.iter().filter(|it| it.state.has_failed()) {
             say(format!("Warning: node {} has failed. Upgrade it when it is back.", member.name));
         }
         let outdated = Vec::from_iter(nodes.iter().filter(|upgrade| !upgrade.is_done()));
@@ -180,7 +180,7 @@ impl Upgrade {
         let is_back = async || {
             let status = current(cluster).await?;
             let is_new = status.nodes.iter().any(|it| it.name == *name && it.since != node.since);
-            let is_alive = status.members.iter().all(|it| it.name != *name || it.state == "alive");
+            let is_alive = status.members.iter().all(|it| it.name != *name || it.state == MemberState::Alive);
             (is_new && is_alive).ok_or_else(|| not_yet(format!("the other nodes do not see {name}")))
         };
         retry(BACK_MAX, is_back).await?;

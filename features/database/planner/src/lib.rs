@@ -10,6 +10,7 @@ mod attach;
 mod declare;
 mod error;
 mod objects;
+mod problems;
 mod request;
 mod status;
 
@@ -17,5 +18,6 @@ pub use attach::{attach, check_used, detach};
 pub use declare::{change, follow_spec, inherit};
 pub use error::DatabaseError;
 pub use objects::is_part;
+pub use problems::problems;
 pub use request::{Registration, Request};
 pub use status::{DatabaseInstallation, DatabaseStatus, explained, statuses};

@@ -2,3 +2,6 @@
 
 pub mod machines;
 pub mod pool;
+mod problems;
+
+pub use problems::problems;

@@ -4,16 +4,14 @@ use super::runs::FailedRuns;
 use super::signal::Signal;
 use super::{ClusterState, Incident, outage};
 use regrow_app_planner::{Deploy, is_of_preview};
-use regrow_backup_planner as data_backup;
 use regrow_control::doctor::resources::Capacity;
-use regrow_ec2_planner::pool;
 use regrow_model::observed::WorldErrorKind;
 use regrow_model::plan::{Held, Rule};
 use regrow_model::primary::PrimaryState;
 use regrow_model::registry::{Checks, Health};
 use regrow_model::spec::{Destination, NotifyTarget, Topic};
 use regrow_model::{Kind, Ref, View};
-use regrow_proxy_planner as route;
+use regrow_plan::Problem;
 use std::time::Duration;
 
 /// A disk with less free space counts as full.
@@ -32,7 +30,13 @@ pub(super) enum Condition {
     Expired,
 }
 
-pub(super) fn of(incident: &Incident, target: &NotifyTarget, runs: &FailedRuns, facts: &ClusterState<'_>) -> Condition {
+pub(super) fn of(
+    incident: &Incident,
+    target: &NotifyTarget,
+    runs: &FailedRuns,
+    problems: &[Problem],
+    facts: &ClusterState<'_>,
+) -> Condition {
     let ClusterState { view, readings, .. } = facts;
     let Ref { kind, name } = &incident.object;
     let is_present = match incident.topic {
@@ -45,7 +49,7 @@ pub(super) fn of(incident: &Incident, target: &NotifyTarget, runs: &FailedRuns, 
             held(facts).is_some() || facts.held.iter().any(|held| matches!(held.rule, Rule::Placement | Rule::Data))
         }
         Topic::Failed if incident.is_overflow() && !runs.is_empty() && !is_stale(incident, facts) => true,
-        Topic::Failed | Topic::Held | Topic::RolledBack => is_unhealthy(view, &incident.object),
+        Topic::Failed | Topic::Held | Topic::RolledBack => is_unhealthy(view, problems, &incident.object),
         Topic::Drift => view.deploy_states.get(name).is_some_and(|state| !state.drift.is_empty()),
         Topic::Healed | Topic::Deployed => false,
     };
@@ -126,20 +130,18 @@ fn is_full(disk: &Capacity) -> bool {
     disk.free < disk.total / 100 * DISK_FREE_PERCENT_MIN
 }
 
-fn is_unhealthy(view: &View, object: &Ref) -> bool {
+/// Whether an object has a problem, or else a state that is not as wanted.
+fn is_unhealthy(view: &View, problems: &[Problem], object: &Ref) -> bool {
+    if problems.iter().any(|problem| problem.object == *object) {
+        return true;
+    }
     let name = &object.name;
     let fail = |checks: &Checks| checks.values().any(|check| check.status != Health::Passing);
     match object.kind {
         Kind::Group if let Some(state) = view.machine_states.get(name) => {
-            !state.problems.is_empty()
-                || state.machines.values().filter(|it| it.serves()).count() < state.target as usize
+            state.machines.values().filter(|it| it.serves()).count() < state.target as usize
         }
-        Kind::Pool => view.pools.get(name).filter(|_| pool::spec_of(view, name).is_some()).is_some_and(|pool| {
-            pool.is_empty || pool.problem.is_some() || pool.claims.values().any(|claim| claim.problem.is_some())
-        }),
         Kind::Group if PrimaryState::problem_of_group(view, name).is_some() => true,
-        Kind::Group if view.databases.get(name).is_some_and(|database| !database.report.problems.is_empty()) => true,
-        Kind::Group if data_backup::is_failing(view, name) => true,
         Kind::Group => view.groups.get(name).is_some_and(|group| {
             view.assignments_of(name).filter(|(id, _)| view.is_healthy(id)).count() < group.spec.size as usize
         }),
@@ -147,29 +149,21 @@ fn is_unhealthy(view: &View, object: &Ref) -> bool {
             view.registrations.of(name.as_str()).any(|(_, endpoint)| fail(&endpoint.checks))
                 || outage::is_service_down(view, name)
         }
-        Kind::Template => view.template_status.iter().any(|((template, node), status)| {
-            template == name && status.problem.is_some() && (view.nodes.contains_key(node) || view.is_unreachable(node))
-        }),
         // The loss of a node ends its reports, and not its problems.
         Kind::Node if view.is_unreachable(name) => true,
         Kind::Node => {
             let docker = view.images.get(name).and_then(|images| images.no_docker.as_ref());
-            view.backups.get(name).is_some_and(|backup| backup.failure.is_some())
-                || view.conditions.get(name).is_some_and(|it| it.problems().next().is_some())
-                || view.nodes.contains_key(name) && view.proxies.get(name).is_some_and(|it| it.problem.is_some())
-                || view.nodes.contains_key(name) && view.tunnel_states.get(name).is_some_and(|it| it.problem.is_some())
-                || docker.is_some_and(|error| error.kind != WorldErrorKind::NotFound)
+            docker.is_some_and(|error| error.kind != WorldErrorKind::NotFound)
                 || view.registered_nodes.iter().any(|(id, node)| id.to_name() == *name && fail(&node.checks))
         }
         Kind::Image => {
             let mut images = view.images.values().flat_map(|node| &node.images);
             images.any(|(pinned, image)| image.failure.is_some() && Ref::image(pinned) == *object)
         }
-        Kind::Cluster if data_backup::cluster::is_failing(view) => true,
         // The incident that collects what exceeds the limit.
-        Kind::Cluster => objects(view).any(|object| is_unhealthy(view, &object)),
-        Kind::Route => !route::problems(view, name).is_empty() || route::dns::has_problem(view, name),
+        Kind::Cluster => objects(view).any(|object| is_unhealthy(view, problems, &object)),
         Kind::Deploy => Deploy::of(view, name).is_ok_and(Deploy::is_failing),
+        Kind::Pool | Kind::Template | Kind::Route => false,
         Kind::Instance | Kind::Job | Kind::Schedule | Kind::Secret | Kind::Cache => false,
     }
 }

@@ -7,9 +7,11 @@ use super::runs::FailedRuns;
 use super::signal::Signal;
 use super::{Cursor, Delivery, Incident, Notice, Readings, SendFailure, Silences};
 use regrow_app_planner::is_of_preview;
+use regrow_control::features;
 use regrow_model::plan::{Held, Rule};
 use regrow_model::spec::{NotifyTarget, Topic};
 use regrow_model::{Digest, Event, EventId, Kind, Name, Ref, Time, View};
+use regrow_plan::Problem;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -93,7 +95,8 @@ impl Ledger {
         for signal in signals.into_iter().filter(matters) {
             self.add(Signal { topic: signal.topic.filter(|topic| target.wants(*topic)), ..signal }, facts.cluster);
         }
-        let outages = self.outages.observe(facts.view, facts.now);
+        let problems = features::problems(facts.view, facts.now);
+        let outages = self.outages.observe(facts.view, &problems, facts.now);
         for signal in
             condition::full_disks(facts).into_iter().chain(self.held_change(facts)).chain(outages).filter(matters)
         {
@@ -102,7 +105,7 @@ impl Ledger {
                 self.add(signal, facts.cluster);
             }
         }
-        self.resolve(target, facts);
+        self.resolve(target, &problems, facts);
     }
 
     /// Whether it has anything to silence.
@@ -178,13 +181,13 @@ impl Ledger {
         true
     }
 
-    fn resolve(&mut self, target: &NotifyTarget, facts: &ClusterState<'_>) {
+    fn resolve(&mut self, target: &NotifyTarget, problems: &[Problem], facts: &ClusterState<'_>) {
         let after = target.resolve_after.0;
         self.incidents.retain_mut(|incident| {
             if incident.is_resolved {
                 return true;
             }
-            match condition::of(incident, target, &self.unfixed_runs, facts) {
+            match condition::of(incident, target, &self.unfixed_runs, problems, facts) {
                 Condition::Present => incident.cleared = None,
                 Condition::Cleared => {
                     incident.is_resolved = facts.now.since(*incident.cleared.get_or_insert(facts.now)) >= after;

@@ -1,10 +1,10 @@
-//! Outages: nothing of a group or a service serves. They are found by their state, because no event need lead to one.
+//! Outages: nothing of a group or a service serves, or an object has a critical problem. They are found by their state, because no event need lead to one.
 
 use super::signal::Signal;
 use regrow_model::primary::PrimaryState;
 use regrow_model::spec::Topic;
 use regrow_model::{Kind, Name, Ref, Time, View};
-use regrow_plan::span;
+use regrow_plan::{Problem, span};
 use regrow_scheduler::registry;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -19,15 +19,32 @@ pub(super) struct Outages(BTreeMap<Ref, Time>);
 
 impl Outages {
     /// Notes what is down now, and reports what has been so for too long.
-    pub(super) fn observe(&mut self, view: &View, now: Time) -> Vec<Signal> {
-        let (before, mut signals) = (std::mem::take(&mut self.0), Vec::new());
-        for (object, patience) in down(view).filter(|_| view.halt.is_none()) {
-            let since = before.get(&object).copied().unwrap_or(now);
-            if now.since(since) >= patience {
-                let text = describe(view, &object, now.since(since));
+    pub(super) fn observe(&mut self, view: &View, problems: &[Problem], now: Time) -> Vec<Signal> {
+        let before = std::mem::take(&mut self.0);
+        let mut signals = Vec::new();
+        if view.halt.is_some() {
+            return signals;
+        }
+        let mut length_of = |object: &Ref| {
+            let since = before.get(object).copied().unwrap_or(now);
+            self.0.insert(object.clone(), since);
+            now.since(since)
+        };
+        for (object, patience) in down(view) {
+            let length = length_of(&object);
+            if length >= patience {
+                let text = describe(view, &object, length);
+                signals.push(Signal::new(Topic::Failed, object, text, now));
+            }
+        }
+        // A lost node has an incident of its own.
+        let is_lost = |object: &Ref| object.kind == Kind::Node && view.is_unreachable(&object.name);
+        for Problem { object, title, .. } in problems.iter().filter(|it| it.is_critical() && !is_lost(&it.object)) {
+            if length_of(object) >= PATIENCE_MAX {
+                // The reason is left out, because it can quote the output of a program.
+                let text = format!("{title}: see `regrow explain {object}`");
                 signals.push(Signal::new(Topic::Failed, object.clone(), text, now));
             }
-            self.0.insert(object, since);
         }
         signals
     }

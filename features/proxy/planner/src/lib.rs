@@ -5,16 +5,16 @@
 mod certificate;
 mod conflict;
 pub mod dns;
+mod problems;
 mod request;
 mod status;
 mod visitors;
 
 pub use certificate::{Issuers, covering_wildcard, issuers, served_certificate};
 pub use conflict::{check_release, check_spec};
+pub use problems::problems;
 pub use request::{Request, RouteError};
-pub use status::{
-    CertificateStatus, ProxyStatus, RouteState, RouteStatus, only_awaits_dns, problems, proxies, statuses,
-};
+pub use status::{CertificateStatus, ProxyStatus, RouteState, RouteStatus, failures, proxies, statuses};
 pub use visitors::remaining_visitors;
 
 use regrow_model::spec::Spec;

@@ -10,6 +10,8 @@ use regrow_scheduler::registry::in_rotation;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+pub(crate) const NO_PROXY: &str = "no running node matches `proxy.nodes`";
+
 /// A route.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct RouteStatus {
@@ -150,7 +152,7 @@ pub fn proxies(view: &View) -> Vec<ProxyStatus> {
 pub fn statuses(view: &View) -> Vec<RouteStatus> {
     let (proxy, issuers, proxies) = (settings(view), issuers(view), proxies(view));
     let outage = match proxies.first() {
-        None => Some("no running node matches `proxy.nodes`".to_owned()),
+        None => Some(NO_PROXY.to_owned()),
         Some(first) if proxies.iter().all(|it| it.problem.is_some()) => {
             Some(format!("every proxy has a problem: see `regrow explain node/{}`", first.node))
         }
@@ -161,7 +163,7 @@ pub fn statuses(view: &View) -> Vec<RouteStatus> {
     let all = view.routes.iter().map(|(name, route)| {
         let route = &route.spec;
         let endpoints = route.service.as_ref().map_or(0, |service| in_rotation(view, service));
-        let problems: Vec<String> = problems(view, name).into_iter().chain(outage.clone()).collect();
+        let problems: Vec<String> = failures(view, name).into_iter().chain(outage.clone()).collect();
         let state = if !problems.is_empty() {
             RouteState::Failing
         } else if view.proxies.is_empty() || !route.secure_domains().all(is_issued) {
@@ -189,7 +191,7 @@ pub fn statuses(view: &View) -> Vec<RouteStatus> {
 }
 
 /// The failures of a route's certificates, and a node's refusal of it.
-pub fn problems(view: &View, name: &Name) -> Vec<String> {
+pub fn failures(view: &View, name: &Name) -> Vec<String> {
     let Some(route) = view.routes.get(name) else { return Vec::new() };
     let certificates = route.spec.secure_domains().filter_map(|domain| {
         let reason = &view.certificates.get(domain)?.failure.as_ref()?.reason;
@@ -207,7 +209,7 @@ pub fn problems(view: &View, name: &Name) -> Vec<String> {
 }
 
 /// Whether a route fails only because new domains do not point to the cluster yet, while other domains are served.
-pub fn only_awaits_dns(view: &View, name: &Name) -> bool {
+pub(crate) fn only_awaits_dns(view: &View, name: &Name) -> bool {
     let Some(route) = view.routes.get(name) else { return false };
     let awaits_dns = |domain: &&Domain| {
         let record = view.certificates.get(*domain).filter(|record| record.issued.is_none());
@@ -218,7 +220,7 @@ pub fn only_awaits_dns(view: &View, name: &Name) -> bool {
     let awaited = route.spec.secure_domains().filter(awaits_dns).count();
     let mut all_domains = view.routes.values().flat_map(|route| route.spec.secure_domains());
     awaited > 0
-        && awaited == problems(view, name).len()
+        && awaited == failures(view, name).len()
         && all_domains.any(|domain| served_certificate(view, domain).is_some())
 }
 

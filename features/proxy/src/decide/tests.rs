@@ -163,7 +163,7 @@ fn a_wildcard_saves_the_orders_of_new_names_below_it() {
     simulation.pass(100 * DAY, Weather::Fine);
     let served = ["old.a.com", "failed.a.com", "new.a.com", "deep.new.a.com"].map(|domain| simulation.served(domain));
     assert_eq!(served, ["old.a.com", "*.a.com", "*.a.com", "deep.new.a.com"].map(Some));
-    assert_eq!(route::problems(&simulation.view, &Name::new("failed").expect("a name")), [""; 0]);
+    assert_eq!(route::failures(&simulation.view, &Name::new("failed").expect("a name")), [""; 0]);
 }
 
 #[test]

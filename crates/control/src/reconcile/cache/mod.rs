@@ -2,13 +2,11 @@
 
 use super::plans::Plans;
 use super::scope::Scope;
+use crate::features::PLANNERS;
 use crate::template;
-use regrow_app_planner as app;
-use regrow_ec2_planner::{machines, pool};
-use regrow_model::app::DeployState;
 use regrow_model::{Name, Plan, Standing, Time, View};
 use regrow_scheduler::group::{self, Topic};
-use regrow_scheduler::{governor, image, instance, member, network, unknown};
+use regrow_scheduler::{governor, image, instance, member, unknown};
 
 /// The plans that are still valid. An empty cache gives the same plans, more slowly.
 #[derive(Clone, Debug, Default)]
@@ -16,9 +14,7 @@ pub(super) struct PlanCache {
     verdicts: LastPlan,
     confirmations: LastPlan,
     images: LastPlan,
-    deploys: LastPlan,
-    pools: LastPlan,
-    tunnels: LastPlan,
+    features: [LastPlan; PLANNERS.len()],
     groups: Option<group::Cache>,
     instances: instance::Cache,
     planned_at: Time,
@@ -52,21 +48,12 @@ impl PlanCache {
         let mut cluster = self.confirmations.or_plan(now, || member::confirm(view, now));
         cluster.merge(self.groups.get_or_insert_with(|| group::Cache::of(view)).plan(view, new_slots, now));
         if leads {
-            // A rollout watches instances, templates and proxies, and drift waits for the end of a pause.
-            let is_active = |state: &DeployState| {
-                state.rollout.is_some() || state.back.is_some() || view.pause.is_some() && !state.drift.is_empty()
-            };
-            if view.deploy_states.values().any(|state| is_active(state)) {
-                self.deploys.clear();
+            for (planner, last) in PLANNERS.iter().zip(&mut self.features) {
+                if (planner.watches_instances)(view) {
+                    last.clear();
+                }
+                cluster.merge(unknown::spare(view, last.or_plan(now, || (planner.plan)(view, now))));
             }
-            cluster.merge(unknown::spare(view, self.deploys.or_plan(now, || app::plan(view, now))));
-            cluster.merge(machines::plan(view, now));
-            cluster.merge(unknown::spare(view, self.pools.or_plan(now, || pool::plan(view, now))));
-            // A network that is turned off waits for instances.
-            if network::settings(view).is_none() {
-                self.tunnels.clear();
-            }
-            cluster.merge(unknown::spare(view, self.tunnels.or_plan(now, || network::plan(view, now))));
         }
         governor::admit(view, now, cluster)
     }
@@ -89,8 +76,6 @@ impl PlanCache {
 
     fn drop_plans(&mut self, view: &View, own: &Name, scope: &Scope) {
         match scope {
-            // Floating addresses follow the reports of the proxies.
-            Scope::Topic(Topic::Pools) if pool::floating(view).is_some() => self.pools = Default::default(),
             Scope::Nothing | Scope::Topic(Topic::Pools | Topic::Registry) => {}
             Scope::Slot { id, node, place, .. } => {
                 self.instances.changed(view, own, id);

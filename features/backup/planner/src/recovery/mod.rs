@@ -83,64 +83,32 @@ fn at_location(view: &View, summary: &ClusterSummary, location: &BackupLocation,
 
 /// Whether a record is about a machine of the lost cluster, or about work in progress there.
 fn is_of_old_machines(key: &Key) -> bool {
-    match key {
+    matches!(
+        key,
         Key::Assignment(_)
-        | Key::Backup(_)
-        | Key::BackupStop(_)
-        | Key::Checkout(..)
-        | Key::Condition(_)
-        | Key::DesiredNode(_)
-        | Key::DesiredTunnel(_)
-        | Key::DesiredWorker(_)
-        | Key::Endpoint(..)
-        | Key::Governor(_)
-        | Key::Halt
-        | Key::Images(_)
-        | Key::Instance(_)
-        | Key::Listing(_)
-        | Key::Member(_)
-        | Key::Node(_)
-        | Key::NodeKeys(_)
-        | Key::Notice(_)
-        | Key::Proxy(_)
-        | Key::Restore(_)
-        | Key::Session(_)
-        | Key::StoreMember(_)
-        | Key::StoreMembers
-        | Key::Template(..)
-        | Key::Tunnel(_) => true,
-        Key::Certificate(_)
-        | Key::Cluster
-        | Key::ClusterBackups
-        | Key::Commit(..)
-        | Key::Data(_)
-        | Key::DataBackup(_)
-        | Key::Database(_)
-        | Key::DefaultNetwork
-        | Key::Deploy(_)
-        | Key::DesiredDeploy(_)
-        | Key::DesiredGroup(_)
-        | Key::DesiredJob(_)
-        | Key::DesiredMachines(_)
-        | Key::DesiredRoute(_)
-        | Key::DesiredSchedule(_)
-        | Key::DesiredService(_)
-        | Key::DesiredTemplate(_)
-        | Key::DnsName(_)
-        | Key::Event(_)
-        | Key::Format
-        | Key::Group(_)
-        | Key::Keyring
-        | Key::Machines(_)
-        | Key::Pause
-        | Key::Pool(_)
-        | Key::ProxyKeys
-        | Key::Query(_)
-        | Key::RecoveryKey
-        | Key::RegisteredNode(_)
-        | Key::Registration(..)
-        | Key::Release(..)
-        | Key::Secret(_)
-        | Key::Service(_) => false,
-    }
+            | Key::Backup(_)
+            | Key::BackupStop(_)
+            | Key::Checkout(..)
+            | Key::Condition(_)
+            | Key::DesiredNode(_)
+            | Key::DesiredTunnel(_)
+            | Key::DesiredWorker(_)
+            | Key::Endpoint(..)
+            | Key::Governor(_)
+            | Key::Halt
+            | Key::Images(_)
+            | Key::Instance(_)
+            | Key::Listing(_)
+            | Key::Member(_)
+            | Key::Node(_)
+            | Key::NodeKeys(_)
+            | Key::Notice(_)
+            | Key::Proxy(_)
+            | Key::Restore(_)
+            | Key::Session(_)
+            | Key::StoreMember(_)
+            | Key::StoreMembers
+            | Key::Template(..)
+            | Key::Tunnel(_)
+    )
 }

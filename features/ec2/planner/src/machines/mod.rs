@@ -46,5 +46,5 @@ pub use controller::Controller;
 pub use group_view::GroupView;
 pub use nodes::{NodeFacts, NodeState, plan, watches_notices};
 pub use request::{MachineError, Request, Update};
-pub use status::{LaunchSource, MachineGroupStatus, MachineStatus, statuses};
+pub use status::{LaunchSource, MachineGroupStatus, MachineState, MachineStatus, statuses};
 pub use user_data::user_data;

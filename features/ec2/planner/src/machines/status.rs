@@ -8,6 +8,7 @@ use regrow_model::{Name, Time, View};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
+use std::fmt;
 
 /// A group of machines.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -65,7 +66,7 @@ pub struct MachineStatus {
     /// Its private address.
     pub address: Option<String>,
     /// Its phase, or `failing`.
-    pub state: String,
+    pub state: MachineState,
     /// Since when.
     pub since: Time,
     /// Its type and subnet.
@@ -77,6 +78,31 @@ pub struct MachineStatus {
     pub price: Option<Price>,
     /// What is special about it, for people.
     pub reason: Option<String>,
+}
+
+/// The state of a machine.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum MachineState {
+    /// It should serve, and does not.
+    Failing,
+    /// Its phase.
+    #[serde(untagged)]
+    In(MachinePhase),
+}
+
+impl MachineState {
+    /// It serves, and does not fail.
+    pub const SERVING: MachineState = MachineState::In(MachinePhase::Serving);
+}
+
+impl fmt::Display for MachineState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            MachineState::Failing => f.pad("failing"),
+            MachineState::In(phase) => phase.fmt(f),
+        }
+    }
 }
 
 impl MachineGroupStatus {
@@ -136,7 +162,8 @@ impl MachineGroupStatus {
 
     /// Whether its version has failed, or a failure keeps it below its target.
     pub fn is_degraded(&self) -> bool {
-        let has_failure = !self.problems.is_empty() || self.machines.iter().any(|machine| machine.state == "failing");
+        let has_failure =
+            !self.problems.is_empty() || self.machines.iter().any(|machine| machine.state == MachineState::Failing);
         self.refused.is_some() || has_failure && self.serving < self.target as usize
     }
 
@@ -174,7 +201,7 @@ fn machine(
         name: name.clone(),
         id: machine.id.clone(),
         address: machine.address.clone(),
-        state: failing.map_or_else(|| machine.phase.to_string(), |_| "failing".to_owned()),
+        state: if failing.is_some() { MachineState::Failing } else { MachineState::In(machine.phase) },
         since: failing.map_or(machine.since, |(since, _)| *since),
         pool: machine.pool.clone(),
         market: machine.market,

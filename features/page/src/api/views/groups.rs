@@ -3,6 +3,7 @@
 use super::nodes;
 use crate::api::widgets::{Tone, age, badge, link, sentence, table};
 use maud::{Markup, html};
+use regrow_control::status::InstanceState;
 use regrow_control::status::{GroupStatus, InstanceStatus, Status};
 use regrow_model::Name;
 use std::collections::BTreeSet;
@@ -13,9 +14,9 @@ const COLUMNS_MAX: usize = 8;
 const ROWS_MAX: usize = 100;
 
 pub(super) fn tone(instance: &InstanceStatus) -> Tone {
-    match instance.state.as_str() {
-        "waiting" if instance.blocked => Tone::Bad,
-        state => Tone::of(state),
+    match instance.state {
+        InstanceState::Waiting if instance.blocked => Tone::Bad,
+        state => Tone::of(state.as_str()),
     }
 }
 

@@ -6,6 +6,7 @@ use crate::api::layout::Content;
 use crate::api::widgets::{self, age, link, sentence, state};
 use crate::dashboard::Snapshot;
 use maud::{Markup, html};
+use regrow_control::status::MemberState;
 use regrow_control::status::Status;
 use regrow_model::Name;
 use regrow_model::desired::NodeGoal;
@@ -21,11 +22,10 @@ pub(super) fn names(status: &Status) -> BTreeSet<&Name> {
 
 /// One word for a node.
 pub(super) fn state_of<'a>(status: &'a Status, name: &Name) -> &'a str {
-    let member = find(&status.members, name, |it| &it.name).map(|member| member.state.as_str());
+    let member = find(&status.members, name, |it| &it.name).map(|member| member.state);
     match (member, find(&status.nodes, name, |it| &it.name)) {
-        (Some("failed" | "dead"), _) => "failed",
-        (Some(state @ "left"), _) | (Some(state), None) => state,
-        (None, None) => "unreachable",
+        (Some(state), node) if state != MemberState::Alive || node.is_none() => state.as_str(),
+        (_, None) => "unreachable",
         (_, Some(node)) => match node.goal {
             None => "ready",
             Some(NodeGoal::Drain) if node.has_reached_goal() => "drained",

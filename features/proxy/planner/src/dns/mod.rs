@@ -13,8 +13,9 @@ mod targets;
 mod tests;
 
 pub use change::{Change, Existing, confirmed, failed, observed};
+pub(crate) use report::objects_of;
 pub(super) use report::recorded;
-pub use report::{DnsProblem, explanation, has_problem, problems};
+pub use report::{DnsProblem, explanation, problems};
 pub use targets::{Targets, addresses_of};
 
 use regrow_model::proxy::DnsName;

@@ -31,9 +31,15 @@ pub fn problems(view: &View) -> Vec<DnsProblem> {
     all.collect()
 }
 
-/// Whether a domain of a route has a problem.
-pub fn has_problem(view: &View, route: &Name) -> bool {
-    records_of(view, route).iter().any(|(domain, record)| problem(domain, record).is_some())
+/// The routes with a domain, or the cluster if no route has that domain any more.
+pub(crate) fn objects_of(view: &View, domain: &Domain) -> Vec<Ref> {
+    let proxy = settings(view);
+    let routes = view.routes.iter().filter(|(_, route)| names(&proxy, &route.spec).any(|name| name == domain));
+    let mut objects: Vec<Ref> = routes.map(|(name, _)| Ref::new(Kind::Route, name)).collect();
+    if objects.is_empty() {
+        objects.extend(view.cluster.as_ref().map(|cluster| Ref::new(Kind::Cluster, &cluster.name)));
+    }
+    objects
 }
 
 /// A line for each domain of a route that Regrow has looked at.
@@ -67,12 +73,7 @@ fn foreign_note(record: &DnsName) -> Option<String> {
 
 /// The transaction that replaces the record of a name. An empty record is removed.
 pub(crate) fn recorded(view: &View, domain: &Domain, old: &DnsName, new: &DnsName, cause: &CauseId) -> Recorded {
-    let proxy = settings(view);
-    let route = view.routes.iter().find(|(_, route)| names(&proxy, &route.spec).any(|name| name == domain));
-    let object = match route {
-        Some((name, _)) => Some(Ref::new(Kind::Route, name)),
-        None => view.cluster.as_ref().map(|cluster| Ref::new(Kind::Cluster, &cluster.name)),
-    };
+    let object = objects_of(view, domain).into_iter().next();
     let event = object.zip(event(domain, old, new)).map(|(object, (kind, text))| Draft::new(kind, object, text, cause));
     let change = if *new == DnsName::default() {
         Change::Delete(Key::DnsName(domain.clone()))
