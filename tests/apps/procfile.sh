@@ -16,7 +16,7 @@ echo '!large.bin' >shop/.regrowignore
 head -c 2M /dev/urandom >shop/large.bin
 echo '# stays-at-home' | tee shop/{.env,.npmrc,.git/config,logs/today,other.bin}
 
-has 'domain: \["shop.test"\]' deploy --sandbox=false --domain shop.test --print
+has 'domain:\s+- shop.test' deploy --sandbox=false --domain shop.test --print
 [ "$(deploy --sandbox=false --domain shop.test)" = https://shop.test ]
 regrow proxy ca >roots.pem
 is one get https://shop.test

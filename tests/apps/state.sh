@@ -32,7 +32,7 @@ printf 'FROM base\nEXPOSE 80\nCMD ["/busybox", "httpd", "-f"]\n' >notes/Dockerfi
 regrow deploy -C notes --build local 2>said
 lacks warning cat said
 has 'notes-web-0 .* notes-web-data' regrow data ls
-has 'size: 1.*notes-web-data:/data"\]|notes-web-data:/data"\].*size: 1' regrow deploy -C notes --build local --print
+has 'notes-web-data:/data.*size: 1' regrow deploy -C notes --build local --print
 echo 'services: {web: {image: base, scale: 2}}' >blog/compose.yaml
 has 'own volume /data.*one replica' exits 2 plan blog --file compose.yaml
 echo 'services: {web: {image: base}}' >blog/compose.yaml

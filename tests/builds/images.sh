@@ -51,6 +51,6 @@ write word.env WORD=of-the-app
 has 'ARG WORD.*variables: \[WORD\]' exits '1|2' without_docker -C shop/image -f Dockerfile.prod --env-file word.env
 exits 1 grep -r of-the-app n1/uploads
 without_docker -C shop/image -f Dockerfile.prod --domain image.localhost --env-file word.env --print >printed
-sed 's/build: {/&"variables": [WORD], /' printed >shop/image/regrow.yaml
+sed 's/^    build:/&\n      variables: [WORD]/' printed >shop/image/regrow.yaml
 without_docker -C shop/image --env-file word.env
 is of-the-app visit image/

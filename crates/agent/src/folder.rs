@@ -57,7 +57,7 @@ pub fn is_in_use(data: &Path) -> bool {
 pub fn open(data: &Path) -> Result<PathBuf, Failure> {
     let refuse = |error: std::io::Error| {
         let hint = "name another with --data";
-        Failure::failed(format!("cannot use the data folder {}: {error}\n  {hint}", data.display()))
+        Failure::failed(format!("cannot use the data folder {}: {error}", data.display())).with_hint(hint)
     };
     let make = |folder: &Path| std::fs::DirBuilder::new().recursive(true).mode(0o700).create(folder);
     make(data).map_err(refuse)?;

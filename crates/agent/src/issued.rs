@@ -58,13 +58,13 @@ pub async fn exchange(store: &dyn Store, folder: &Folder) -> Result<(), String> 
     if folder.certificate(NODE).is_ok_and(|(_, own)| !stored.contains(&own.serial)) {
         publish(store, &folder.path(NODE)).await?;
     }
-    keys::revocation::revoke_successors(folder).map_err(|failure| failure.message)
+    keys::revocation::revoke_successors(folder).map_err(|failure| failure.to_string())
 }
 
 /// Saves the certificates that the folder lacks. Returns the serial numbers in the store.
 pub async fn fetch(store: &dyn Store, folder: &Folder) -> Result<BTreeSet<String>, String> {
     let stored = read_all::<String>(store, PREFIX).await.map_err(|error| error.to_string())?;
-    let authorities = certificates(&folder.path(CA)).map_err(|failure| failure.message)?;
+    let authorities = certificates(&folder.path(CA)).map_err(|failure| failure.to_string())?;
     let known: BTreeSet<String> = folder.issued().iter().map(|file| serial_of(file)).collect();
     for (serial, text) in &stored {
         let Some(der) = keys::parse_certificates(text).pop() else { continue };
@@ -73,7 +73,7 @@ pub async fn fetch(store: &dyn Store, folder: &Folder) -> Result<BTreeSet<String
             let key = DeleteRangeRequest::key(format!("{PREFIX}{serial}"));
             store.delete_range(key).await.map_err(|error| error.to_string())?;
         } else if !known.contains(&info.serial) && authorities.iter().any(|it| keys::has_signed(it, &der)) {
-            folder.keep(&info.serial, &pem("CERTIFICATE", &der)).map_err(|failure| failure.message)?;
+            folder.keep(&info.serial, &pem("CERTIFICATE", &der)).map_err(|failure| failure.to_string())?;
         }
     }
     Ok(stored.into_iter().map(|(serial, _)| serial).collect())
@@ -91,7 +91,7 @@ pub async fn retire_nodes(store: &dyn Store, folder: &Folder) -> Result<(), Stri
         let key = DeleteRangeRequest::key(format!("{PREFIX}{serial}"));
         store.delete_range(key).await.map_err(|error| error.to_string())?;
     }
-    keys::revocation::extend(folder, serials, 0).map_err(|failure| failure.message)
+    keys::revocation::extend(folder, serials, 0).map_err(|failure| failure.to_string())
 }
 
 /// A file that cannot be read holds up no other.

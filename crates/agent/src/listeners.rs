@@ -220,7 +220,7 @@ fn listen_dns(wanted: Option<ListenAddress>) -> Result<Option<DnsListener>, Fail
 
 fn cannot_bind(name: &str, flag: &str, address: SocketAddr, error: &std::io::Error) -> Failure {
     let hint = format!("choose another with {flag} IP:PORT, any free one with {flag} 127.0.0.1:0, or {flag} off");
-    Failure::failed(format!("cannot bind the {name} listener to {address}: {error}\n  {hint}"))
+    Failure::failed(format!("cannot bind the {name} listener to {address}: {error}")).with_hint(hint)
 }
 
 /// Binds a Unix socket for the owner of the data folder alone.

@@ -63,8 +63,9 @@ pub(super) async fn choose(settings: &Settings) -> Result<(IpAddr, Option<String
     }
     Err(Failure::usage(
         "cannot find the address at which other nodes reach this node's instances: there is no route to them and no \
-         default route\n  give it with --address IP; --address 127.0.0.1 if no instance serves other machines",
-    ))
+         default route",
+    )
+    .with_hint("give it with --address IP; --address 127.0.0.1 if no instance serves other machines"))
 }
 
 /// Whether instances can listen there and others can reach them.
@@ -138,7 +139,7 @@ mod tests {
             match chosen(words).await {
                 Ok((ip, why)) => assert!(is_own(ip) && why.is_some(), "{words}: {ip} {why:?}"),
                 // A machine without any network.
-                Err(failure) => assert!(failure.message.contains("--address IP"), "{words}: {failure}"),
+                Err(failure) => assert!(failure.to_string().contains("--address IP"), "{words}: {failure}"),
             }
             let given = chosen(&format!("{words} --address 127.0.0.1")).await;
             assert_eq!(given, Ok((IpAddr::V4(Ipv4Addr::LOCALHOST), None)), "{words}");

@@ -94,7 +94,7 @@ pub fn check_addressee(node: Option<&Name>, own: &Name) -> Result<(), AgentError
 
 /// The error for another agent's refusal or failure to answer. Leaves out hints for the command line.
 pub fn refused(failure: Failure) -> AgentError {
-    let text = failure.message.lines().next().unwrap_or_default().to_owned();
+    let text = failure.summary().to_owned();
     match failure.code {
         Code::Usage => AgentError::Usage(text),
         Code::Refused => AgentError::Refused(text),

@@ -49,7 +49,7 @@ async fn keep_valid((data, folder, problem): (PathBuf, Folder, Problem), mut tic
         // The reloader of the keys tells of a file that cannot be read.
         if let Ok((der, own)) = folder.certificate(NODE) {
             let result = match own.is_due(now()) {
-                true => renew(&data, &folder, pem("CERTIFICATE", &der)).await.map_err(|failure| failure.message),
+                true => renew(&data, &folder, pem("CERTIFICATE", &der)).await.map_err(|failure| failure.to_string()),
                 false => Ok(()),
             };
             failures = if result.is_ok() { 0 } else { failures + 1 };

@@ -61,7 +61,7 @@ async fn spread(folder: &Folder, store: &dyn Store, ticker: &mut Ticker) -> Resu
 pub async fn exchange(folder: &Folder, store: &dyn Store) -> Result<(), String> {
     let found = store.range(RangeRequest::key(KEY)).await.map_err(|error| error.to_string())?;
     let theirs = found.kvs.first().map_or(&b""[..], |kv| &kv.value);
-    if let Some(ours) = compare(folder, theirs).map_err(|failure| failure.message)? {
+    if let Some(ours) = compare(folder, theirs).map_err(|failure| failure.to_string())? {
         store.put(PutRequest::new(KEY, ours)).await.map_err(|error| error.to_string())?;
     }
     Ok(())

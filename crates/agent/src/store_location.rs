@@ -107,7 +107,7 @@ impl Ways for StoreLocations {
         }
         let endpoints = Endpoints(standing.place.urls.clone());
         let remote = self.access.open(&endpoints, "--store");
-        remote.map(Origin::Elsewhere).map_err(|failure| Error::Unavailable { reason: failure.message })
+        remote.map(Origin::Elsewhere).map_err(|failure| Error::Unavailable { reason: failure.to_string() })
     }
 
     fn remember(&self, standing: &Standing) -> std::io::Result<()> {
@@ -183,15 +183,12 @@ async fn whole(data: &Path, engine: Result<Engine, Error>) -> Result<Engine, Fai
     if copy.kvs.is_empty() {
         return Ok(engine);
     }
-    Err(Failure::new(
-        Code::Refused,
-        format!(
-            "the store in {} is an unfinished copy of another one\n  name that one with --store and finish with \
+    Err(Failure::new(Code::Refused, format!("the store in {} is an unfinished copy of another one", data.display()))
+        .with_hint(format!(
+            "name that one with --store and finish with \
              `regrow store move --to hosted`, or remove the folder {}",
-            data.display(),
             data.join("store").display()
-        ),
-    ))
+        )))
 }
 
 fn read(path: &Path) -> Result<Option<Standing>, Failure> {
@@ -200,7 +197,7 @@ fn read(path: &Path) -> Result<Option<Standing>, Failure> {
     let standing = serde_json::from_slice(&text);
     standing.map(Some).map_err(|error| {
         let hint = "it says where the store was moved to: name that store with --store and remove the file";
-        Failure::failed(format!("{} cannot be parsed: {error}\n  {hint}", path.display()))
+        Failure::failed(format!("{} cannot be parsed: {error}", path.display())).with_hint(hint)
     })
 }
 

@@ -66,7 +66,7 @@ impl TlsReloader {
                 None => Ok(()),
             };
             let exchanged = self.folder.material().map(|material| self.keys.replace(material));
-            match exchanged.map_err(|failure| failure.message).and(rekeyed) {
+            match exchanged.map_err(|failure| failure.to_string()).and(rekeyed) {
                 Ok(()) => {
                     (self.seen, self.wrong) = (stamp, None);
                     tracing::info!("reloaded the keys in {}", self.folder.as_path().display());

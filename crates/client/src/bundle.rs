@@ -155,7 +155,7 @@ pub fn template_sources(spec: &Spec, root: &Path) -> Result<BTreeMap<String, Str
             // With its line ends unchanged, because they are part of the output.
             let text = sized(&path, limits::TEMPLATE_SOURCE_BYTES_MAX)
                 .and_then(|()| regrow_text::read_exact(&path).map_err(Failure::usage))
-                .map_err(|failure| Failure::usage(format!("templates.{name}: source: {}", failure.message)))?;
+                .map_err(|failure| Failure::usage(format!("templates.{name}: source: {}", failure)))?;
             sources.insert(source.clone(), text);
         }
     }
@@ -227,7 +227,7 @@ mod tests {
         assert_eq!(names, ["a.yaml", "b.YAML", "c.Yml", "d.json"]);
         symlink("gone", at.join("web.yaml")).expect("linked");
         let refused = super::read(at).expect_err("a file that is named and not there is no file less");
-        assert!(refused.message.contains("web.yaml"), "{refused}");
+        assert!(refused.to_string().contains("web.yaml"), "{refused}");
     }
 
     /// If a folder has files of other programs, the error says how to read only the spec.
@@ -238,7 +238,7 @@ mod tests {
         write(&one, SPEC).expect("written");
         write(folder.path().join("docker-compose.yml"), "services: {web: {image: nginx}}\n").expect("written");
         let refused = read(folder.path()).expect_err("it is no spec");
-        assert!(refused.message.contains(&format!("`regrow apply {}`", one.display())), "{refused}");
+        assert!(refused.to_string().contains(&format!("`regrow apply {}`", one.display())), "{refused}");
         read(&one).expect("alone it is good");
         write(&one, "cluster: [").expect("written");
         assert!(!read(&one).expect_err("it is broken").message.contains("regrow apply"));

@@ -90,7 +90,7 @@ impl Context {
         let Some(text) = context.folder.read_if_there(ROUTES)? else { return Ok(None) };
         let routes = serde_json::from_str(&text).map_err(|error| {
             let hint = format!("`regrow context rm {name}` and `regrow node add HOST` write it again");
-            Failure::usage(format!("{}: {error}\n  {hint}", context.folder.path(ROUTES).display()))
+            Failure::usage(format!("{}: {error}", context.folder.path(ROUTES).display())).with_hint(hint)
         })?;
         Ok(Some(Context { routes, ..context }))
     }
@@ -115,7 +115,8 @@ impl Context {
         // Services often run with a home folder that they cannot read, or with none.
         let Some(folder) = settings().ok().filter(|folder| folder.path(CURRENT).exists()) else { return Ok(None) };
         let name = folder.read_if_there(CURRENT)?.unwrap_or_default().trim().parse().map_err(|error| {
-            Failure::usage(format!("{}: {error}\n  run `regrow context use NAME`", folder.path(CURRENT).display()))
+            Failure::usage(format!("{}: {error}", folder.path(CURRENT).display()))
+                .with_hint("run `regrow context use NAME`")
         });
         name.map(Some)
     }

@@ -1,17 +1,18 @@
 //! Exit codes (`docs/reference/exit-codes.md`), and output to stdout and stderr.
 
-use std::fmt::Display;
+use std::fmt::{self, Display};
 use std::io::Write;
 use std::process::ExitCode;
 
-/// A failed command: its exit code and its message.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{message}")]
+/// A failed command. Its text is the message, with the hint in a line below it.
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failure {
     /// The exit code.
     pub code: Code,
-    /// The error message: what failed, for which object, why, and what to do.
+    /// What failed, for which object, and why. Lines after the first have details.
     pub message: String,
+    /// What to do about it, or in which state it has left things.
+    pub hint: Option<String>,
 }
 
 /// Exit codes.
@@ -37,7 +38,7 @@ pub enum Code {
 impl Failure {
     /// A failure with this exit code.
     pub fn new(code: Code, message: impl Display) -> Failure {
-        Failure { code, message: message.to_string() }
+        Failure { code, message: message.to_string(), hint: None }
     }
 
     /// The command was right, and did not succeed.
@@ -49,14 +50,34 @@ impl Failure {
     pub fn usage(message: impl Display) -> Failure {
         Failure::new(Code::Usage, message)
     }
+
+    /// Adds a hint, after one that it has.
+    pub fn with_hint(self, hint: impl Display) -> Failure {
+        let earlier = self.hint.map(|earlier| format!("{earlier}\n  ")).unwrap_or_default();
+        Failure { hint: Some(format!("{earlier}{hint}")), ..self }
+    }
+
+    /// What failed and why, without details and hint.
+    pub fn summary(&self) -> &str {
+        self.message.lines().next().unwrap_or_default()
+    }
 }
+
+impl Display for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.message)?;
+        self.hint.iter().try_for_each(|hint| write!(f, "\n  {hint}"))
+    }
+}
+
+impl std::error::Error for Failure {}
 
 /// Prints the message of a failure and returns the exit code.
 pub fn report(result: Result<(), Failure>) -> ExitCode {
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
-            let _ = writeln!(std::io::stderr(), "regrow: {}", failure.message.trim_end());
+            let _ = writeln!(std::io::stderr(), "regrow: {}", failure.to_string().trim_end());
             ExitCode::from(failure.code as u8)
         }
     }

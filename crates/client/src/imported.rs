@@ -22,10 +22,10 @@ pub fn absolute(path: &Path) -> Result<String, Failure> {
 /// Writes a file that must not exist yet.
 pub fn write_new(path: &Path, text: &str) -> Result<(), Failure> {
     let failure = |error: std::io::Error| match error.kind() {
-        ErrorKind::AlreadyExists => Failure::new(
-            Code::Refused,
-            format!("{} exists; nothing was written\n  remove it, or name another file with --output", path.display()),
-        ),
+        ErrorKind::AlreadyExists => {
+            Failure::new(Code::Refused, format!("{} exists; nothing was written", path.display()))
+                .with_hint("remove it, or name another file with --output")
+        }
         _ => Failure::failed(format!("cannot write {}: {error}", path.display())),
     };
     let mut file = File::options().write(true).create_new(true).mode(0o600).open(path).map_err(failure)?;

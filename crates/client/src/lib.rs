@@ -27,3 +27,4 @@ pub mod snapshot_file;
 pub mod ssh;
 pub mod store_target;
 pub mod target;
+pub mod wait;

@@ -2,6 +2,7 @@
 
 use crate::connection::Client;
 use crate::exit::{Code, Failure, say};
+use crate::wait::{Late, Wait};
 use regrow_api::wire::{Applied, NodeOrder};
 use regrow_control::status::{NodeStatus, Status};
 use regrow_model::{InstanceId, Name, Revision};
@@ -23,20 +24,17 @@ pub async fn order(client: &Client, name: &Name, verb: &str, why: Option<String>
 /// `since`: the revision of the order.
 pub async fn until_empty(client: &Client, name: &Name, since: Revision, wait: Duration) -> Result<(), Failure> {
     let mut progress = Progress::default();
-    let empty = async {
-        loop {
-            let status: Status = client.get("/api/status").await?;
-            let node = status.nodes.iter().find(|node| node.name == *name);
-            // An older status does not have the order yet.
-            if status.revision >= since && node.is_none_or(NodeStatus::has_reached_goal) {
-                return Ok(());
-            }
-            progress.show(&status, node);
-            tokio::time::sleep(POLL).await;
+    let mut waiting = Wait::up_to(wait);
+    loop {
+        let status: Status = waiting.request(async || client.get("/api/status").await).await?;
+        let node = status.nodes.iter().find(|node| node.name == *name);
+        // An older status does not have the order yet.
+        if status.revision >= since && node.is_none_or(NodeStatus::has_reached_goal) {
+            return Ok(());
         }
-    };
-    let ended = tokio::time::timeout(wait, empty).await;
-    ended.unwrap_or_else(|_| Err(progress.late(name, wait)))
+        progress.show(&status, node);
+        waiting.pause(&progress.reason(name)).await.map_err(|Late| progress.late(name, wait))?;
+    }
 }
 
 /// Warns if visitors still come to a node that was just drained. `since`: the revision of the order.
@@ -62,21 +60,16 @@ pub async fn say_visitors(client: &Client, name: &Name, since: Revision) {
 /// Waits until a node that is to stop has gone. `here`: it is the node of the agent that is asked.
 pub async fn until_gone(client: &Client, name: &Name, here: bool, wait: Duration) -> Result<(), Failure> {
     let mut progress = Progress::default();
-    let gone = async {
-        loop {
-            match client.get::<Status>("/api/status").await {
-                Err(failure) if here && failure.code == Code::Unreachable => return Ok(()),
-                Err(failure) => return Err(failure),
-                Ok(status) => match status.nodes.iter().find(|node| node.name == *name) {
-                    None => return Ok(()),
-                    node => progress.show(&status, node),
-                },
-            }
-            tokio::time::sleep(POLL).await;
-        }
-    };
-    let ended = tokio::time::timeout(wait, gone).await;
-    ended.unwrap_or_else(|_| Err(progress.late(name, wait)))
+    let mut waiting = Wait::up_to(wait);
+    loop {
+        let status: Status = match client.get("/api/status").await {
+            Err(failure) if here && failure.code == Code::Unreachable => return Ok(()),
+            status => status?,
+        };
+        let Some(node) = status.nodes.iter().find(|node| node.name == *name) else { return Ok(()) };
+        progress.show(&status, Some(node));
+        waiting.pause(&progress.reason(name)).await.map_err(|Late| progress.late(name, wait))?;
+    }
 }
 
 /// What was last printed of a node that becomes empty.
@@ -108,6 +101,11 @@ impl Progress {
         self.visitors.clone_from(&node.visitors);
     }
 
+    fn reason(&self, name: &Name) -> String {
+        let held = self.reasons.first().map(|reason| format!("; {reason}")).unwrap_or_default();
+        format!("Waiting for node {name}{held}")
+    }
+
     fn late(&self, name: &Name, wait: Duration) -> Failure {
         if let Some(why) = self.visitors.as_ref().filter(|_| self.leaving.is_empty()) {
             let text = format!("node {name} still gets visitors after {}: {why}", humantime::format_duration(wait));
@@ -123,8 +121,8 @@ impl Progress {
         for reason in &self.reasons {
             text.push_str(&format!("\n  {reason}"));
         }
-        text.push_str(&format!("\n  the instances keep moving; `regrow node ready {name}` ends that"));
         Failure::new(Code::TimedOut, text)
+            .with_hint(format!("the instances keep moving; `regrow node ready {name}` ends that"))
     }
 }
 

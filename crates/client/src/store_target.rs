@@ -58,7 +58,7 @@ fn told(data: &Path) -> Result<Endpoints, Failure> {
     let path: PathBuf = data.join("doors.json");
     let missing = |why: &str| {
         let hint = "start an agent with `regrow up` or `regrow agent`, or give the store with --store or --data";
-        Failure::new(Code::Unreachable, format!("cannot find the store: {why}\n  {hint}"))
+        Failure::new(Code::Unreachable, format!("cannot find the store: {why}")).with_hint(hint)
     };
     let text = std::fs::read(&path).map_err(|error| missing(&format!("cannot read {}: {error}", path.display())))?;
     let doors: serde_json::Value =

@@ -59,9 +59,8 @@ impl Target {
         let names_agent = self.agent.is_some() || self.data.is_some();
         match &self.context {
             Some(name) if name.as_str() == LOCAL => Ok(None),
-            Some(_) if names_agent => Err(Failure::usage(
-                "a context cannot be combined with --agent or --data\n  REGROW_CONTEXT, REGROW_AGENT and REGROW_DATA count too",
-            )),
+            Some(_) if names_agent => Err(Failure::usage("a context cannot be combined with --agent or --data")
+                .with_hint("REGROW_CONTEXT, REGROW_AGENT and REGROW_DATA count too")),
             Some(name) => Context::open(name).map(Some),
             None if names_agent || data_folder(None, false) != Path::new(SYSTEM_DATA) => Ok(None),
             None => {
@@ -82,8 +81,8 @@ impl Target {
             (None, Some(url)) if url.starts_with("ssh://") => "ssh://".to_owned(),
             (None, _) => return Ok(()),
         };
-        Err(Failure::usage(format!(
-            "`regrow {command}` does not work through {place}\n  run it on a node; for this machine itself, write `regrow --context {LOCAL} {command} …`"
+        Err(Failure::usage(format!("`regrow {command}` does not work through {place}")).with_hint(format!(
+            "run it on a node; for this machine itself, write `regrow --context {LOCAL} {command} …`"
         )))
     }
 }

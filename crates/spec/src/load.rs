@@ -242,10 +242,12 @@ fn shaped(root: &Node, wrong: &mut Wrongs) -> Option<Spec> {
         (machines, *groups) = std::mem::take(groups).into_iter().partition(|(_, group)| group.get("ec2").is_some());
         out.insert("machine_groups".to_owned(), Json::Object(machines));
     }
-    match serde_json::from_value(Json::Object(out)) {
+    match Spec::from_json(&Json::Object(out)) {
         Ok(spec) => Some(spec),
         Err(error) => {
-            wrong.push(Wrong::new(root.place, error.to_string()));
+            // That place is not in the user's file.
+            let place = format!(" at line {} column {}", error.line(), error.column());
+            wrong.push(Wrong::new(root.place, error.to_string().replace(&place, "")));
             None
         }
     }

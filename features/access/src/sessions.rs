@@ -27,7 +27,7 @@ impl Tokens {
 
     /// While the store is away, which is when people need the page, the session is short and only this node knows it.
     pub(super) async fn begin_session(&self, login: Login, grant: Grant, expires: Time) -> Result<Session, AgentError> {
-        let secret = regrow_client::keys::token().map_err(|failure| AgentError::Unavailable(failure.message))?;
+        let secret = regrow_client::keys::token().map_err(|failure| AgentError::Unavailable(failure.to_string()))?;
         let id =
             Name::new(&format!("login-{:.16}", Digest::of([secret.as_bytes()]).to_string())).expect("hex digits fit");
         let mut session = Session {

@@ -70,7 +70,7 @@ impl Tokens {
             self.make_room(&all).await?;
         }
         let created = now();
-        let secret = regrow_client::keys::token().map_err(|failure| AgentError::Unavailable(failure.message))?;
+        let secret = regrow_client::keys::token().map_err(|failure| AgentError::Unavailable(failure.to_string()))?;
         let token = Token {
             seal: Seal::of(&secret),
             grant: request.grant,

@@ -39,6 +39,7 @@ mod yaml;
 pub use app::App;
 pub use note::{Note, Severity, report};
 pub use variables::Variables;
+pub use write::to_yaml;
 
 use regrow_model::Name;
 use regrow_spec::{Diagnostic, SourceFile};

@@ -6,8 +6,13 @@ use serde_json::Value;
 pub(crate) fn spec(spec: &Value, notes: &[Note], command: &str) -> String {
     let header = format!("Imported from a Compose file by `regrow {command}`.\n\n{}", report(notes));
     let comments = header.trim_end().lines().map(|line| format!("# {line}").trim_end().to_owned());
-    let lines = comments.chain([String::new()]).chain(lines(spec, 0));
-    lines.map(|line| line.trim_end().to_owned() + "\n").collect()
+    let header: String = comments.map(|line| line + "\n").collect();
+    format!("{header}\n{}", to_yaml(spec))
+}
+
+/// The text of a spec.
+pub fn to_yaml(spec: &Value) -> String {
+    lines(spec, 0).iter().map(|line| line.trim_end().to_owned() + "\n").collect()
 }
 
 fn lines(value: &Value, depth: usize) -> Vec<String> {

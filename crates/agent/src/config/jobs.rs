@@ -92,10 +92,11 @@ impl WorkerFlags {
             return Err(Failure::usage(format!("--queue: a URL has at most {PLACE_BYTES_MAX} bytes")));
         }
         if said.contains('@') && is_an_argument(&said) {
-            return Err(Failure::usage(
-                "--queue: `ps` would show the password to every user of this machine\n  write the URL to a file that \
+            return Err(Failure::usage("--queue: `ps` would show the password to every user of this machine")
+                .with_hint(
+                    "write the URL to a file that \
                  only you can read and name it with --queue-file, or set the variable REGROW_QUEUE",
-            ));
+                ));
         }
         match RedisQueue::new(&said, Arc::new(regrow_node::clock::now)) {
             Ok(_) => Ok(QueueLocation::Redis(Secret::new(said))),
@@ -151,7 +152,7 @@ mod tests {
 
     fn settled(queue: &str) -> Result<JobSettings, String> {
         let work = WorkerFlags { queue: Some(Secret::new(queue)), ..WorkerFlags::default() };
-        work.settle(None, true).map_err(|failure| failure.message)
+        work.settle(None, true).map_err(|failure| failure.to_string())
     }
 
     /// Shows where a queue can be, and that a password is in no message and no debug text.

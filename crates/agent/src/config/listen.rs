@@ -23,13 +23,9 @@ impl ListenAddress {
     pub(crate) fn open(self, name: &str, flag: &str, guard: &ListenPolicy) -> Result<Option<SocketAddr>, Failure> {
         match self {
             ListenAddress::At(address) if !address.ip().is_loopback() && !guard.is_enough() => {
-                Err(Failure::usage(format!(
-                    "the {name} listener at {address} would accept other machines without credentials, because this agent has no \
-                                 keys\n  create keys: {}\n  or listen only on this machine: {flag} 127.0.0.1:{}\n  or add --insecure if \
-                                 only trusted machines can reach this address",
-                    guard.fix(address.ip()),
-                    address.port()
-                )))
+                Err(Failure::usage(format!("the {name} listener at {address} would accept other machines without credentials, because this agent has no \
+                                 keys")).with_hint(format!("create keys: {}\n  or listen only on this machine: {flag} 127.0.0.1:{}\n  or add --insecure if \
+                                 only trusted machines can reach this address", guard.fix(address.ip()), address.port())))
             }
             ListenAddress::At(address) => Ok(Some(address)),
             ListenAddress::Off => Ok(None),

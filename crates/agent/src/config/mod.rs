@@ -346,7 +346,7 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let path = folder.path().join("agent.yaml");
         std::fs::write(&path, text).expect("written");
-        read(&path).map_err(|failure| failure.message)
+        read(&path).map_err(|failure| failure.to_string())
     }
 
     /// Every flag of the agent is a key of the settings file.

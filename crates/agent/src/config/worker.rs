@@ -30,9 +30,9 @@ impl WorkerSettings {
             }
             (Some(_), Some(false)) => {
                 let hint = "to make it a worker, run `regrow node remove`, and add it again";
-                return Err(Failure::usage(format!(
-                    "--control: this node has the certificate of a control node\n  {hint}"
-                )));
+                return Err(
+                    Failure::usage("--control: this node has the certificate of a control node").with_hint(hint)
+                );
             }
             (None, _) => return Ok(None),
             (Some(control), _) => control,

@@ -136,7 +136,7 @@ async fn expel(
     access: &Access,
     age: Duration,
 ) -> Result<bool, String> {
-    let (serials, number) = revoked_serials(&folder.path(CRL)).map_err(|failure| failure.message)?;
+    let (serials, number) = revoked_serials(&folder.path(CRL)).map_err(|failure| failure.to_string())?;
     if serials.is_empty() || folder.last_issued().is_none() {
         return Ok(true);
     }

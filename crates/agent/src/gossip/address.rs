@@ -35,8 +35,9 @@ pub(super) fn advertised(bound: SocketAddr, said: Option<SocketAddr>) -> Result<
     let nobody = if bound.is_ipv4() { NOBODY } else { NOBODY_V6 };
     let ip = source_address(Some(nobody)).map_err(|error| {
         Failure::usage(format!(
-            "gossip listens on all addresses, and none of them could be chosen for other members to use ({error})\n  name it with --advertise IP"
+            "gossip listens on all addresses, and none of them could be chosen for other members to use ({error})"
         ))
+        .with_hint("name it with --advertise IP")
     })?;
     Ok(SocketAddr::new(ip, bound.port()))
 }

@@ -61,13 +61,14 @@ impl GossipHandle {
     /// Takes the keys of its file, if they are others than before. `Err`: a sentence, and nothing has changed.
     pub(crate) async fn rekey(&self) -> Result<(), String> {
         let Some(file) = &self.key_file else { return Ok(()) };
-        let ring = super::keys::read(file).map_err(|failure| failure.message)?;
+        let ring = super::keys::read(file).map_err(|failure| failure.to_string())?;
         self.command(Input::SetKeys(ring)).await.map_err(|error| error.to_string())
     }
 
     /// The key that seals its messages; `None`: gossip is not encrypted.
     pub fn primary_key(&self) -> Result<Option<Key>, String> {
-        let ring = self.key_file.as_deref().map(super::keys::read).transpose().map_err(|failure| failure.message)?;
+        let ring =
+            self.key_file.as_deref().map(super::keys::read).transpose().map_err(|failure| failure.to_string())?;
         Ok(ring.and_then(|ring| ring.keys().first().cloned()))
     }
 

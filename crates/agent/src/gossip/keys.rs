@@ -11,7 +11,7 @@ use std::path::Path;
 pub(super) fn read(file: &Path) -> Result<Keyring, Failure> {
     let refuse = |why: String| {
         let hint = "`regrow init` or `serf keygen` make one: 16, 24 or 32 bytes in base64";
-        Failure::usage(format!("cannot use the gossip keys of {}: {why}\n  {hint}", file.display()))
+        Failure::usage(format!("cannot use the gossip keys of {}: {why}", file.display())).with_hint(hint)
     };
     let text = regrow_text::read(file).map_err(|error| refuse(error.to_string()))?;
     let mut ring: Option<Keyring> = None;

@@ -62,10 +62,10 @@ pub(super) struct Sockets {
 impl Sockets {
     pub(super) fn at(wanted: SocketAddr) -> Result<Sockets, Failure> {
         let refuse = |error: std::io::Error| {
-            Failure::failed(format!(
-                "cannot open gossip at {wanted}: {error}\n  choose another with --gossip IP:PORT, any free one with \
-                 --gossip 127.0.0.1:0, or --gossip off"
-            ))
+            Failure::failed(format!("cannot open gossip at {wanted}: {error}")).with_hint(
+                "choose another with --gossip IP:PORT, any free one with \
+                 --gossip 127.0.0.1:0, or --gossip off",
+            )
         };
         let mut tries = PORT_TRIES;
         loop {

@@ -35,7 +35,7 @@ async fn run((agent, access): (Agent, Access), mut ticker: Ticker) {
 
 /// Only while all members answer, and etcd's leader last.
 async fn defragment_one(access: &Access, urls: Vec<String>) -> Result<(), String> {
-    let open = |urls| access.open(&Endpoints(urls), "--store").map_err(|failure| failure.message);
+    let open = |urls| access.open(&Endpoints(urls), "--store").map_err(|failure| failure.to_string());
     let members = open(urls)?.members().await.into_iter().map(|member| Some((member.endpoint, member.answer.ok()?)));
     let members: Vec<_> = members.collect::<Option<_>>().unwrap_or_default();
     let fragmented = members.into_iter().filter(|(_, it)| is_fragmented(it.db_size, it.db_size_in_use));

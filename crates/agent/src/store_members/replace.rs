@@ -61,7 +61,7 @@ impl MemberReplacement {
         let urls: Vec<String> = record.members.iter().map(|member| member.client.clone()).collect();
         let remote = match connection.take() {
             Some((known, remote)) if known == urls => remote,
-            _ => self.access.open(&Endpoints(urls.clone()), "--store").map_err(|failure| failure.message)?,
+            _ => self.access.open(&Endpoints(urls.clone()), "--store").map_err(|failure| failure.to_string())?,
         };
         let is_here = urls.iter().any(|url| announced.contains(url));
         let listed = if is_here { list(&remote).await? } else { Vec::new() };
@@ -95,7 +95,7 @@ impl MemberReplacement {
                 tracing::info!("the store has other members now: {}", urls.join(","));
                 let to = StoreAddress { urls, host: None };
                 let target =
-                    self.access.open(&Endpoints(to.urls.clone()), "--store").map_err(|failure| failure.message)?;
+                    self.access.open(&Endpoints(to.urls.clone()), "--store").map_err(|failure| failure.to_string())?;
                 let id = format!("members-{}", now().0);
                 let mover = Mover::new(remote, target, to, id, "the leader".to_owned());
                 mover.readdress().await.map_err(|error| error.to_string())
@@ -119,7 +119,7 @@ pub(crate) async fn expel_member(agent: &Agent, access: &Access, node: &Name) ->
     };
     let Some(member) = record.members.extract_if(.., |member| member.node == *node).next() else { return Ok(()) };
     let urls = record.members.iter().map(|member| member.client.clone()).collect();
-    let remote = access.open(&Endpoints(urls), "--store").map_err(|failure| failure.message)?;
+    let remote = access.open(&Endpoints(urls), "--store").map_err(|failure| failure.to_string())?;
     let (its, others): (Vec<_>, Vec<_>) =
         list(&remote).await?.into_iter().partition(|it| it.peers.contains(&member.peer));
     // Another node with the authority's key was quicker.

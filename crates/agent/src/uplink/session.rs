@@ -153,7 +153,7 @@ impl Session<'_> {
 }
 
 fn refusal(failure: Failure) -> CallError {
-    let why = failure.message.lines().next().unwrap_or_default().to_owned();
+    let why = failure.summary().to_owned();
     match failure.code {
         Code::NotFound => CallError::unavailable("it is a worker"),
         Code::Refused | Code::Usage => CallError::Denied(why),

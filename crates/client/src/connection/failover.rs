@@ -82,7 +82,7 @@ impl Failover {
                     return Ok(client.clone());
                 }
                 Ok(Probe::CutOff) => cut_off = cut_off.or(Some(client.clone())),
-                Err(failure) => reasons += &format!("\n  {}", failure.message.lines().next().unwrap_or_default()),
+                Err(failure) => reasons += &format!("\n  {}", failure.summary()),
             }
         }
         let (name, hint) = (&self.context.name, "`regrow context ls` lists your clusters");

@@ -422,7 +422,7 @@ impl Client {
 
     fn slow(&self) -> Failure {
         let hint = "an agent that starts waits for its store: its log says whether it does";
-        Failure::new(Code::TimedOut, format!("{} did not answer in time\n  {hint}", self.place()))
+        Failure::new(Code::TimedOut, format!("{} did not answer in time", self.place())).with_hint(hint)
     }
 
     fn unreachable(&self, error: &std::io::Error) -> Failure {
@@ -433,7 +433,7 @@ impl Client {
             std::io::ErrorKind::PermissionDenied => "run this command as root or as the user that runs the agent",
             _ => "check the address, or give another one with --agent",
         };
-        Failure::new(Code::Unreachable, format!("cannot reach {}: {error}\n  {hint}", self.place()))
+        Failure::new(Code::Unreachable, format!("cannot reach {}: {error}", self.place())).with_hint(hint)
     }
 
     /// Includes the sources of the error, which have the reason, such as a revoked certificate.

@@ -115,10 +115,7 @@ impl Authority {
         Authority::of(folder, CA_KEY)?.ok_or_else(|| {
             let hint = "run this command where `regrow init` was run or on a node of the store, or give that data folder with --data";
             let path = folder.path(CA_KEY);
-            Failure::new(
-                Code::NotFound,
-                format!("the private key of the certificate authority is missing: {}\n  {hint}", path.display()),
-            )
+            Failure::new(Code::NotFound, format!("the private key of the certificate authority is missing: {}", path.display())).with_hint(hint)
         })
     }
 

@@ -164,7 +164,7 @@ impl Folder {
     /// The TLS files for this node's listeners.
     pub fn material(&self) -> Result<Material, Failure> {
         let hint = "`regrow key ls` lists the certificates; to create a new one, run `regrow key rotate node` on the machine with the authority's key";
-        let unread = |error: PemError| Failure::failed(format!("{error}\n  {hint}"));
+        let unread = |error: PemError| Failure::failed(error).with_hint(hint);
         let chain = pem::certificates(&self.path(NODE)).map_err(unread)?;
         let key = pem::private_key(&self.path(NODE_KEY)).map_err(unread)?;
         let authorities = pem::certificates(&self.path(CA)).map_err(unread)?;
@@ -172,8 +172,9 @@ impl Folder {
             lists if lists.exists() => pem::revocation_lists(&lists).map_err(unread)?,
             _ => Vec::new(),
         };
-        Material::new(chain, key, authorities, revoked)
-            .map_err(|error| Failure::failed(format!("cannot use {}: {error}\n  {hint}", self.path(NODE).display())))
+        Material::new(chain, key, authorities, revoked).map_err(|error| {
+            Failure::failed(format!("cannot use {}: {error}", self.path(NODE).display())).with_hint(hint)
+        })
     }
 
     /// The stamp of the files that an agent uses.

@@ -112,6 +112,10 @@ pub(super) fn backup(world: &World, slot: &DataSlot, files: u64) -> DataBackup {
     }
 }
 
+fn has_problem(world: &World) -> bool {
+    problems(&world.view, world.now).iter().any(|problem| problem.object.to_string() == "group/db")
+}
+
 fn hours(world: &mut World, count: usize, files: u64) {
     for _ in 0..count {
         world.now = world.now.after(HOUR);
@@ -193,7 +197,7 @@ fn a_damaged_backup_is_an_incident_and_the_next_one_shares_nothing_with_it() {
     hours(&mut world, 1, 10);
     world.now = world.now.after(HOUR);
     work(&mut world, 10, Integrity::Damaged);
-    assert!(is_failing(&world.view, &name("db")));
+    assert!(has_problem(&world));
     assert_eq!(world.told(EventKind::BackupFailed).len(), 1);
     let damaged = backups(&world).pop().expect("a backup").backup;
     assert_eq!(damaged.integrity(), Some(Integrity::Damaged));
@@ -203,7 +207,7 @@ fn a_damaged_backup_is_an_incident_and_the_next_one_shares_nothing_with_it() {
     let step = due(&world).remove(0);
     assert_eq!((step.repository.name.as_str(), step.work), ("db-0.2", StepDetails::Take { parent: None }));
     hours(&mut world, 1, 10);
-    assert!(!is_failing(&world.view, &name("db")));
+    assert!(!has_problem(&world));
 }
 
 #[test]
@@ -218,7 +222,7 @@ fn a_late_backup_is_reported_once() {
     let report = StepReport { instance: slot.id, app: None, step, request: None, result: StepResult::Failed(reason) };
     request(&mut world, Request::Report(report)).expect("it is recorded");
     assert!(schedule::plan(&world.view, world.now).overdue.is_empty());
-    assert!(is_failing(&world.view, &name("db")));
+    assert!(has_problem(&world));
 }
 
 #[test]
@@ -362,7 +366,7 @@ fn copies_of_a_running_database_do_not_push_out_its_dumps() {
         let report = StepReport { instance: due.slot.id, app: None, step: BackupStep::Take, request: None, result };
         request(&mut world, Request::Report(report)).expect("it is recorded");
     }
-    assert!(is_failing(&world.view, &name("db")));
+    assert!(has_problem(&world));
     let warnings = restore::plan(&world.view, &of_group("db")).expect("a plan").warnings;
     assert!(warnings[0].ends_with(&format!("`--backup {}` has no such risk", &dumped[..8])), "{warnings:?}");
 }

@@ -3,6 +3,7 @@
 mod backups;
 mod cluster_backups;
 mod data;
+mod problems;
 mod relayed_backups;
 mod roles;
 mod room;

@@ -15,7 +15,7 @@ pub(super) fn lines(out: &mut String, status: &Status, instances: &[InstanceStat
     let nodes = if is_one { 0 } else { node_width(instances) + 2 };
     for instance in instances {
         let node = if is_one { "" } else { instance.node.as_str() };
-        let state = paint.state(&instance.state, 11);
+        let state = paint.state(instance.state.as_str(), 11);
         let age = age(instance, status.at);
         let container = instance.container.as_ref().map(|id| format!("container {id}"));
         let pid = container.or(instance.pid.map(|pid| format!("pid {pid}"))).unwrap_or_default();
@@ -53,7 +53,7 @@ pub(super) fn table(out: &mut String, status: &Status, instances: &[InstanceStat
             out,
             "  {:<width$}  {} {:>7}  {:<nodes$}  {:<5}  {:>8}  {cpu:>4}  {memory:>6}{role}",
             instance.id.to_string(),
-            paint.state(&instance.state, 11),
+            paint.state(instance.state.as_str(), 11),
             age(instance, status.at),
             instance.node.as_str(),
             instance.port,
@@ -135,7 +135,7 @@ mod tests {
             goal: desired::Goal::Run,
             phase: Some(Phase::Running),
             healthy: true,
-            state: "healthy".to_owned(),
+            state: crate::status::InstanceState::Healthy,
             pid: Some(31126),
             container: None,
             role: None,
@@ -171,6 +171,7 @@ mod tests {
     #[test]
     fn instances_with_nodes() {
         let mut status = Status {
+            problems: Vec::new(),
             is_drill: false,
             health_of_spec: None,
             dns: Vec::new(),
@@ -192,6 +193,7 @@ mod tests {
             deploys: Vec::new(),
             services: Vec::new(),
             groups: vec![GroupStatus {
+                has_failed_version: false,
                 primary_problem: None,
                 image: None,
                 name: name("web"),
@@ -264,7 +266,7 @@ mod tests {
         let template = |node: &str| TemplateStatus {
             name: name("haproxy"),
             node: Some(name(node)),
-            state: "loaded".to_owned(),
+            state: crate::status::TemplateState::Loaded,
             digest: Some("4c4ed69d".to_owned()),
             since: Some(Time(0)),
             problem: None,
@@ -274,7 +276,7 @@ mod tests {
         status.members = vec![MemberStatus {
             name: name("gone"),
             address: String::new(),
-            state: "left".to_owned(),
+            state: crate::status::MemberState::Left,
             since: Time(0),
             reason: None,
             on_other_store: false,

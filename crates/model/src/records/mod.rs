@@ -101,7 +101,7 @@ records! {
     /// A schedule as the spec has it.
     DesiredSchedule(name: Name) = "desired/schedule", Box<desired::Schedule>,
         schedules: BTreeMap<Name, Entry<desired::Schedule>>;
-    /// A deploy as the spec has it.
+    /// An app with its source. The keys of apps have the word `deploy`, which agents of the previous release read during an upgrade.
     DesiredDeploy(name: Name) = "desired/deploy", Box<WantedApp>,
         deploys: BTreeMap<Name, Entry<WantedApp>>;
     /// What a node is asked for.
@@ -169,7 +169,7 @@ records! {
     RecoveryKey = "backups/key", RecoveryKey, recovery_key: Option<Entry<RecoveryKey>>;
     /// Images of containers on a node.
     Images(node: Name) = "observed/images", observed::Images, images: BTreeMap<Name, Entry<observed::Images>>;
-    /// The commits of a deploy, and how far it is.
+    /// The history of an app, and how far it is.
     Deploy(name: Name) = "observed/deploy", Box<DeployState>, deploy_states: BTreeMap<Name, Entry<DeployState>>;
     /// An older commit, by deploy and the digest of its id.
     Commit(deploy: Name, id: Digest) = "observed/commit", Box<ArchivedCommit>,

@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 /// A branch whose commits are applied one after the other.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "Deploy")]
 pub struct Deploy {
     /// The repository: `https://…`, `ssh://…`, `git@host:team/shop.git`, or a path on the nodes.
     pub git: String,

@@ -220,7 +220,12 @@ pub struct Spec {
 impl Spec {
     /// The spec that has only a name.
     pub fn empty(cluster: &Name) -> Spec {
-        serde_json::from_value(serde_json::json!({"cluster": cluster})).expect("every section has a default")
+        Spec::from_json(&serde_json::json!({"cluster": cluster})).expect("every section has a default")
+    }
+
+    /// Reads a spec through its bytes. Records are read that way too, and reading a tree would compile all types once more.
+    pub fn from_json(value: &serde_json::Value) -> Result<Spec, serde_json::Error> {
+        serde_json::from_slice(value.to_string().as_bytes())
     }
 }
 

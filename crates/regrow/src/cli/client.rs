@@ -10,8 +10,8 @@ use tokio::runtime::Runtime;
 pub(super) const VERSION: &str = concat!(env!("REGROW_VERSION"), " client");
 pub(super) const NOTE: Option<&str> =
     Some("This is the client. For the agent and the toolboxes, run `regrow` on a node.");
-pub(super) const UNREACHABLE_HINT: &str =
-    "\n  this client runs no agent: `regrow context ls` lists your clusters, and `regrow cluster create` makes one";
+pub(super) const UNREACHABLE_HINT: Option<&str> =
+    Some("this client runs no agent: `regrow context ls` lists your clusters, and `regrow cluster create` makes one");
 
 #[derive(clap::Subcommand)]
 pub(super) enum Command {

@@ -39,9 +39,8 @@ impl Down {
         let wait = self.wait;
         let context = target.context()?.map(|context| context.name);
         if let (Some(name), None) = (&context, &self.cluster) {
-            return Err(Failure::usage(format!(
-                "`regrow down` stops one node, so run it on a node\n  to stop the whole cluster, add --cluster {name}"
-            )));
+            return Err(Failure::usage("`regrow down` stops one node, so run it on a node")
+                .with_hint(format!("to stop the whole cluster, add --cluster {name}")));
         }
         self.stop(target, context.as_ref()).await?;
         // An agent that still ends would refuse the next one. That of another machine cannot be seen from here.

@@ -116,15 +116,14 @@ pub(crate) fn main() -> ExitCode {
 }
 
 /// Reports the result of a command that may have asked an agent.
-fn finish(mut result: Result<(), Failure>) -> ExitCode {
-    match &mut result {
-        Ok(()) if regrow_client::connection::last_answer_was_stale() => {
-            say("warning: this node cannot reach the store, so its answer may be out of date");
-        }
-        Err(failure) if failure.code == Code::Unreachable => failure.message += variant::UNREACHABLE_HINT,
-        Ok(()) | Err(_) => {}
+fn finish(result: Result<(), Failure>) -> ExitCode {
+    if result.is_ok() && regrow_client::connection::last_answer_was_stale() {
+        say("warning: this node cannot reach the store, so its answer may be out of date");
     }
-    report(result)
+    report(result.map_err(|failure| match variant::UNREACHABLE_HINT {
+        Some(hint) if failure.code == Code::Unreachable => failure.with_hint(hint),
+        _ => failure,
+    }))
 }
 
 async fn run(chosen: Command, target: Target) -> Result<(), Failure> {

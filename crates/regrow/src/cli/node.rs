@@ -230,7 +230,7 @@ async fn plan_data_move(client: &Client, name: &Name, with_data: bool) -> Result
 }
 
 fn not_drained(name: &Name, failure: &Failure) -> Failure {
-    Failure::new(failure.code, format!("{failure}\n  node {name} keeps its other instances"))
+    Failure::new(failure.code, failure).with_hint(format!("node {name} keeps its other instances"))
 }
 
 /// The effects of a drain on the instances that do not move with their data.
@@ -252,12 +252,12 @@ async fn check_data(
     let with_data: Vec<String> = with_data.map(|drained| drained.instance.to_string()).collect();
     if !with_data.is_empty() && !yes {
         let all = with_data.join(", ");
-        let message = format!(
-            "node {name} has the data of {all}\n  to move it first, add --with-data; to start an instance elsewhere without its \
+        let message = format!("node {name} has the data of {all}");
+        return Err(Failure::new(Code::Refused, message).with_hint(format!(
+            "to move it first, add --with-data; to start an instance elsewhere without its \
              data, run `regrow group move {} --to NODE`; to remove the node all the same, add --yes",
             with_data[0]
-        );
-        return Err(Failure::new(Code::Refused, message));
+        )));
     }
     Ok(drained)
 }

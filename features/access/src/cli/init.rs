@@ -88,5 +88,5 @@ fn refuse_what_is_there(folder: &Folder) -> Result<(), Failure> {
     } else {
         "they are incomplete, perhaps because `regrow init` was interrupted: move the folder away and run this again"
     };
-    Err(Failure::new(Code::Refused, format!("keys already exist: {}\n  {hint}", found.display())))
+    Err(Failure::new(Code::Refused, format!("keys already exist: {}", found.display())).with_hint(hint))
 }

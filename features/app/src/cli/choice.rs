@@ -23,8 +23,8 @@ impl AppChoice {
         if let Some(name) = &self.app {
             return named(client, name).await;
         }
-        let here = app_here()
-            .map_err(|failure| Failure::usage(format!("{failure}\n  `--app NAME` works without the spec")))?;
+        let here =
+            app_here().map_err(|failure| Failure::usage(failure).with_hint("`--app NAME` works without the spec"))?;
         let no_app = || Failure::usage("this folder has no app: add `--app NAME`; `regrow app ls` lists them");
         let here = here.ok_or_else(no_app)?;
         let is_guess = here.is_guess;

@@ -2,11 +2,11 @@
 
 use regrow_model::app::SandboxChoice;
 use regrow_model::container::can_hold_state;
-use regrow_model::spec::Update;
+use regrow_model::spec::{ImageBuild, Update};
 use regrow_model::{Domain, Name};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::json;
+use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -76,7 +76,21 @@ pub enum ProcfileError {
     NoWeb,
 }
 
-/// Writes the spec of one app.
+/// What the spec of an app with only a Dockerfile follows from.
+pub struct OwnImage<'a> {
+    /// The settings of its build.
+    pub build: &'a ImageBuild,
+    /// The TCP ports of its `EXPOSE`.
+    pub exposed: &'a [u16],
+    /// The paths of its `VOLUME`.
+    pub volumes: &'a [String],
+    /// The start period of its `HEALTHCHECK`.
+    pub start_period: Option<Duration>,
+    /// Its entry point is an init process.
+    pub has_own_init: bool,
+}
+
+/// Derives the spec of one app. A key whose value is null or empty is not printed.
 pub struct DefaultSpec<'a> {
     /// Its name, with which the names of its groups begin.
     pub app: &'a Name,
@@ -88,56 +102,48 @@ pub struct DefaultSpec<'a> {
 
 impl DefaultSpec<'_> {
     /// `processes`: each type with its line for the shell. `data`: the paths that it keeps.
-    pub fn of_procfile(&self, processes: &[(String, String)], data: &[String]) -> Result<String, ProcfileError> {
-        let command = |line: &str| format!("[sh, -c, {}]", json!(line.replace('$', "$$")));
+    pub fn of_procfile(&self, processes: &[(String, String)], data: &[String]) -> Result<Value, ProcfileError> {
+        let command = |line: &str| json!(["sh", "-c", line.replace('$', "$$")]);
         let find = |wanted: &str| processes.iter().find(|(kind, _)| kind == wanted);
         let services = processes.iter().filter(|(kind, _)| !matches!(kind.as_str(), "release" | "console"));
         let (main, main_line) = find("web").or(services.clone().next()).ok_or(ProcfileError::NoService)?;
         if main != "web" && !self.domains.is_empty() {
             return Err(ProcfileError::NoWeb);
         }
+        let release_line = find("release").map(|(_, line)| line);
         if !data.is_empty() && services.clone().count() == 1 && !self.current.has_database_url {
             // A release command could run on another node than the one with the files.
-            let migration = find("release").map(|(_, line)| format!("({line}) || exit; ")).unwrap_or_default();
-            let keys =
-                vec![format!("command: {}", command(&(migration + main_line))), format!("data: {}", json!(data))];
-            return Ok(format!("app: {}\ngroups:\n{}", self.app, self.group(main, keys, 1)));
+            let migration = release_line.map(|line| format!("({line}) || exit; ")).unwrap_or_default();
+            let keys = json!({"command": command(&(migration + main_line)), "data": data});
+            return Ok(json!({"app": self.app, "groups": Map::from_iter([self.group(main, keys, 1)])}));
         }
-        let release = find("release")
-            .map(|(_, line)| format!("release: {{in: {}, command: {}}}\n", self.name(main), command(line)));
-        let mut on_one_node = Vec::new();
-        if !data.is_empty() {
-            on_one_node.push(format!("data: {}", json!(data)));
-            on_one_node.extend(self.current.node.iter().map(|node| format!("placement: {{nodes: [{}]}}", json!(node))));
-        }
-        let web_size = if data.is_empty() { WEB_SIZE } else { 1 };
-        let keys = |line| [format!("command: {}", command(line))].into_iter().chain(on_one_node.clone()).collect();
-        let groups: String = services.map(|(kind, line)| self.group(kind, keys(line), web_size)).collect();
-        Ok(format!("app: {}\n{}groups:\n{groups}", self.app, release.unwrap_or_default()))
+        let release = release_line.map(|line| json!({"in": self.name(main), "command": command(line)}));
+        let (web_size, node) = if data.is_empty() { (WEB_SIZE, None) } else { (1, self.current.node.as_ref()) };
+        let groups = services.map(|(kind, line)| {
+            let keys = json!({"command": command(line), "data": data, "placement": {"nodes": node.as_slice()}});
+            self.group(kind, keys, web_size)
+        });
+        Ok(json!({"app": self.app, "release": release, "groups": Map::from_iter(groups)}))
     }
 
-    /// `exposed`: the TCP ports of its image. `volumes`: the paths of its `VOLUME`. `start_period`: that of its `HEALTHCHECK`.
-    pub fn of_dockerfile(
-        &self,
-        exposed: &[u16],
-        volumes: &[String],
-        start_period: Option<Duration>,
-        has_own_init: bool,
-    ) -> String {
-        let port = exposed.iter().copied().filter(|port| ![22, 443].contains(port)).min().unwrap_or(PORT);
-        let keys = ["provider: docker", "image: .", &format!("init: {}", !has_own_init), &format!("port: {port}")]
-            .map(str::to_owned);
-        let mut keys = Vec::from(keys);
-        if let Some(period) = start_period {
-            let seconds = (period + Update::default().health_within.0).as_secs();
-            keys.extend([format!("grace: {seconds}s"), format!("update: {{health_within: {seconds}s}}")]);
+    /// The spec with one group, `web`, of containers of this image.
+    pub fn of_dockerfile(&self, image: &OwnImage<'_>) -> Value {
+        let port = image.exposed.iter().copied().filter(|port| ![22, 443].contains(port)).min().unwrap_or(PORT);
+        let mut keys = json!({"provider": "docker", "image": ".", "init": !image.has_own_init, "port": port});
+        if image.build.dockerfile.is_some() {
+            keys["build"] = json!(image.build);
+        }
+        if let Some(period) = image.start_period {
+            let time = format!("{}s", (period + Update::default().health_within.0).as_secs());
+            keys["grace"] = json!(time);
+            keys["update"] = json!({"health_within": time});
         }
         // A volume with a name would start empty in the place of one that a running container has filled.
-        let paths = if self.current.is_released { &self.current.volumes } else { volumes };
+        let paths = if self.current.is_released { &self.current.volumes } else { image.volumes };
         let kept = Vec::from_iter(paths.iter().filter(|path| can_hold_state(path)).map(|path| self.volume(path)));
-        keys.extend((!kept.is_empty()).then(|| format!("volumes: {}", json!(kept))));
+        keys["volumes"] = json!(kept);
         let size = if kept.is_empty() { WEB_SIZE } else { 1 };
-        format!("app: {}\ngroups:\n{}", self.app, self.group("web", keys, size))
+        json!({"app": self.app, "groups": Map::from_iter([self.group("web", keys, size)])})
     }
 
     fn volume(&self, path: &str) -> String {
@@ -146,17 +152,21 @@ impl DefaultSpec<'_> {
         format!("{}{name}:{path}", self.name("web"))
     }
 
-    fn group(&self, kind: &str, mut keys: Vec<String>, web_size: u32) -> String {
+    /// The group's name, and its keys with the size, the check and the domains.
+    fn group(&self, kind: &str, mut keys: Value, web_size: u32) -> (String, Value) {
         let name = self.name(kind);
-        let is_web = kind == "web";
-        keys.extend(self.current.sizes.get(&name).or(is_web.then_some(&web_size)).map(|size| format!("size: {size}")));
-        if is_web {
-            keys.push("check: {tcp: true}".to_owned());
-            let given = Some(self.domains).filter(|given| !given.is_empty());
-            let domains = given.or(self.current.domains.get(&name).map(Vec::as_slice));
-            keys.extend(domains.map(|domains| format!("domain: {}", json!(domains))));
+        let size = self.current.sizes.get(&name);
+        if kind != "web" {
+            keys["size"] = json!(size);
+            return (name, keys);
         }
-        format!("  {name}:\n    {}\n", keys.join("\n    "))
+        keys["size"] = json!(size.unwrap_or(&web_size));
+        keys["check"] = json!({"tcp": true});
+        keys["domain"] = match self.domains {
+            [] => json!(self.current.domains.get(&name)),
+            given => json!(given),
+        };
+        (name, keys)
     }
 
     fn name(&self, kind: &str) -> String {

@@ -73,7 +73,7 @@ async fn unpack(client: &Client, wanted: Download, listed: &ListedBackup, folder
     }
     if !is_complete {
         let hint = "`regrow backup verify` checks the repository, and --backup chooses another backup";
-        return Err(Failure::failed(format!("the backup {id} has not arrived completely\n  {hint}")));
+        return Err(Failure::failed(format!("the backup {id} has not arrived completely")).with_hint(hint));
     }
     unpacked.map_err(cannot_unpack)
 }

@@ -6,15 +6,14 @@ use regrow_api::wire::Applied;
 use regrow_backup_planner::restore::{RestorePlan, RestoreRequest};
 use regrow_backup_planner::{BackupListing, Selection};
 use regrow_client::connection::Client;
-use regrow_client::exit::{Code, Failure, plain, say};
+use regrow_client::exit::{Failure, plain, say};
+use regrow_client::wait::Wait;
 use regrow_model::Name;
 use regrow_model::backup::short_id;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// How long a new node may take to get the files of a release.
 const RELEASE_TIME_MAX: Duration = Duration::from_secs(600);
-const RELEASE_POLL: Duration = Duration::from_millis(500);
-const SILENCE_MAX: Duration = Duration::from_secs(9);
 
 /// The cluster's recovery key. The first call creates it.
 pub async fn recovery_key(client: &Client) -> Result<String, Failure> {
@@ -59,18 +58,6 @@ async fn start(client: &Client, selection: &Selection) -> Result<(Name, Applied)
 }
 
 async fn plan_when_ready(client: &Client, request: &RestoreRequest) -> Result<RestorePlan, Failure> {
-    let began = Instant::now();
-    let mut printed_at = began;
-    loop {
-        match client.post(&format!("{BACKUPS}/restore/plan"), request).await {
-            Err(Failure { code: Code::Unreachable, message }) if began.elapsed() < RELEASE_TIME_MAX => {
-                if printed_at.elapsed() >= SILENCE_MAX {
-                    say(format!("  Waiting: {}", plain(&message)));
-                    printed_at = Instant::now();
-                }
-                tokio::time::sleep(RELEASE_POLL).await;
-            }
-            result => return result,
-        }
-    }
+    let path = format!("{BACKUPS}/restore/plan");
+    Wait::up_to(RELEASE_TIME_MAX).retry(async || client.post(&path, request).await).await
 }

@@ -157,7 +157,7 @@ pub(super) async fn follow(
     if restore.phase == RestorePhase::Failed {
         let why = plain(restore.problem.as_deref().unwrap_or_default());
         let hint = "no data was changed; `regrow backup ls` lists other backups for --backup";
-        return Err(Failure::failed(format!("cannot restore {name}: {why}\n  {hint}")));
+        return Err(Failure::failed(format!("cannot restore {name}: {why}")).with_hint(hint));
     }
     Ok(())
 }

@@ -86,7 +86,7 @@ fn write_manifest(
     revoked_tokens: Vec<(String, Revoked)>,
     top: &Path,
 ) -> Result<(), OrderError> {
-    let authority = keys.read_if_there(CA).map_err(|failure| OrderError::Agent(failure.message))?;
+    let authority = keys.read_if_there(CA).map_err(|failure| OrderError::Agent(failure.to_string()))?;
     let manifest = ClusterManifest {
         version: env!("CARGO_PKG_VERSION").to_owned(),
         authority: authority.unwrap_or_default(),

@@ -54,7 +54,9 @@ impl BackupSource {
                 None if has_damage => "its snapshots are damaged".to_owned(),
                 None => "--from must be the `backups.to` of the lost cluster".to_owned(),
             };
-            return Err(Failure::failed(format!("{} has no such backup of a cluster\n  {hint}", self.location.target)));
+            return Err(
+                Failure::failed(format!("{} has no such backup of a cluster", self.location.target)).with_hint(hint)
+            );
         };
         let chosen = self.describe(data, within).await?;
         let mut search = BackupSearch { chosen, newest: None, has_damage, expired_data: Vec::new() };

@@ -85,7 +85,7 @@ fn begun_backup(data: &Path, source: &BackupSource) -> Result<ClusterSnapshot, F
         None => "it is a node of a cluster".to_owned(),
     };
     let hint = "another restore needs bare machines: on each, run `regrow down`, move /var/lib/regrow and /var/lib/regrow-apps away, and reboot";
-    Err(Failure::new(Code::Refused, format!("{why}\n  {hint}")))
+    Err(Failure::new(Code::Refused, why).with_hint(hint))
 }
 
 /// The error of the parser could quote a secret.

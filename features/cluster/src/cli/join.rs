@@ -118,10 +118,9 @@ impl Init {
             // A node of a running cluster that has lost its certificate must not become a second cluster.
             Some(folder) if machine.data.join("store.json").exists() || machine.flags.has_upstream() => {
                 let why = format!("this machine is a node, and {} is missing", folder.path(NODE).display());
-                return Err(Failure::new(
-                    Code::Refused,
-                    format!("{why}\n  `regrow key node` on another node issues new keys"),
-                ));
+                return Err(
+                    Failure::new(Code::Refused, why).with_hint("`regrow key node` on another node issues new keys")
+                );
             }
             Some(restored) => {
                 let authority = Authority::open(&restored)?;
@@ -154,10 +153,8 @@ impl Join {
             Some(own) if fingerprint(&keys::certificates(&own.path(CA))?) == token.authority => {}
             Some(_) => {
                 let hint = format!("to move it, remove it there, and move {} away", machine.data.display());
-                return Err(Failure::new(
-                    Code::Refused,
-                    format!("this machine is a node of another cluster than the token's\n  {hint}"),
-                ));
+                return Err(Failure::new(Code::Refused, "this machine is a node of another cluster than the token's")
+                    .with_hint(hint));
             }
         }
         let admitted = retry(self.wait, async || self.ask_any(&token, &machine).await).await?;
@@ -208,7 +205,7 @@ impl Join {
         // A refusal says more than an agent that is down.
         failures.sort_by_key(|failure| failure.code as u8);
         failures.dedup();
-        let lines: Vec<&str> = failures.iter().filter_map(|failure| failure.message.lines().next()).collect();
+        let lines: Vec<&str> = failures.iter().map(Failure::summary).collect();
         Err(Failure::new(failures.first().map_or(Code::Usage, |first| first.code), lines.join("\n  ")))
     }
 
@@ -257,9 +254,8 @@ impl NodeFlags {
     pub(super) fn open(&self, target: &Target) -> Result<LocalMachine, Failure> {
         let data = target.data.clone().unwrap_or_else(|| SYSTEM_DATA.into());
         if !self.no_service && (data != Path::new(SYSTEM_DATA) || !rustix::process::geteuid().is_root()) {
-            return Err(Failure::usage(format!(
-                "the service needs root, and the data folder {SYSTEM_DATA}\n  to start the agent yourself, add --no-service"
-            )));
+            return Err(Failure::usage(format!("the service needs root, and the data folder {SYSTEM_DATA}"))
+                .with_hint("to start the agent yourself, add --no-service"));
         }
         LocalMachine::open(data, self.config.clone(), !self.no_service)
     }
@@ -275,13 +271,7 @@ impl NodeFlags {
                 (None, Some(address)) => format!("whose address is {address}"),
                 (None, None) => return Ok(()),
             };
-        Err(Failure::new(
-            Code::Refused,
-            format!(
-                "this machine has the keys of {node}, {difference}\n  if it is a copy, remove {}; if its address has changed, add --moved; to rename it, run `regrow node remove {node}` first",
-                machine.data.display()
-            ),
-        ))
+        Err(Failure::new(Code::Refused, format!("this machine has the keys of {node}, {difference}")).with_hint(format!("if it is a copy, remove {}; if its address has changed, add --moved; to rename it, run `regrow node remove {node}` first", machine.data.display())))
     }
 
     /// The settings of a first node. `towards`: another node.

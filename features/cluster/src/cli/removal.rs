@@ -75,15 +75,13 @@ impl Expulsion {
         let expelled = match retry(EXPEL_MAX, async || self.ask_any().await).await {
             Ok(expelled) => expelled,
             // The authority's key may be kept off the nodes.
-            Err(Failure { code: Code::Refused | Code::NotFound, message }) => {
-                say_still_valid(node, &message);
+            Err(failure) if matches!(failure.code, Code::Refused | Code::NotFound) => {
+                say_still_valid(node, &failure.to_string());
                 return Ok(false);
             }
             Err(failure) => {
-                return Err(Failure::new(
-                    failure.code,
-                    format!("{node} is not revoked yet: {failure}\n  run the same command again"),
-                ));
+                return Err(Failure::new(failure.code, format!("{node} is not revoked yet: {failure}"))
+                    .with_hint("run the same command again"));
             }
         };
         if expelled.certificates == 0 {
@@ -149,11 +147,13 @@ async fn announce_tokens(client: &Client, node: &Name, policy: TokenPolicy) -> R
         Ok(names) => names.join(", "),
         Err(failure) if policy == TokenPolicy::Keep => {
             let help = "--keep-tokens needs the role admin; --keep-keys revokes nothing";
-            return Err(Failure::new(failure.code, format!("cannot list the tokens of {node}: {failure}\n  {help}")));
+            return Err(
+                Failure::new(failure.code, format!("cannot list the tokens of {node}: {failure}")).with_hint(help)
+            );
         }
         Err(failure) if failure.code == Code::Refused => {
             let help = "only an admin can revoke it; with --keep-keys it leaves, and its certificate stays valid";
-            return Err(Failure::new(failure.code, format!("cannot remove {node}: {failure}\n  {help}")));
+            return Err(Failure::new(failure.code, format!("cannot remove {node}: {failure}")).with_hint(help));
         }
         Err(_) => return Ok(()),
     };

@@ -67,7 +67,7 @@ pub(crate) async fn reach(agent: &Agent, node: Name, hop: Hop) -> Result<(), Age
     for url in urls {
         result = match timeout(limit, agent.others.client(&url)?.get::<serde_json::Value>(&route)).await {
             Ok(Err(failure)) if matches!(failure.code, Code::Unreachable | Code::TimedOut) => {
-                Err(unavailable(failure.message.lines().next().unwrap_or_default()))
+                Err(unavailable(failure.summary()))
             }
             Ok(_) => return Ok(()),
             Err(_) => Err(unavailable(format!("the agent at {url} does not answer"))),

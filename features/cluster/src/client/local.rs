@@ -67,7 +67,7 @@ impl LocalMachine {
             Err(error) => format!("this machine has a store that cannot be read: {error}"),
         };
         let hint = format!("to start afresh, run `regrow down` and move {} away", self.data.display());
-        Err(Failure::new(Code::Refused, format!("{why}\n  {hint}")))
+        Err(Failure::new(Code::Refused, why).with_hint(hint))
     }
 
     pub(crate) fn master_keys(&self) -> MasterKeys {

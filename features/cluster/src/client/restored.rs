@@ -68,7 +68,7 @@ impl<'a> RestoredFiles<'a> {
         let locked = |error: &dyn std::fmt::Display| {
             let hint =
                 "if the cluster had `master-key` in its settings, give each machine the same in /etc/regrow/agent.yaml";
-            Failure::failed(format!("cannot restore the store with its secrets: {error}\n  {hint}"))
+            Failure::failed(format!("cannot restore the store with its secrets: {error}")).with_hint(hint)
         };
         let store = self.folder.join("store");
         restored_store::create(&self.folder.join(STORE), &store, Checksum::Required, &masters)
@@ -162,12 +162,11 @@ async fn read_records(engine: &Engine) -> Result<(View, Vec<Key>), Failure> {
         let _ = view.apply(&key, Some(&found.value), Revision(found.mod_revision.0));
     }
     if !regrow_model::format::is_current(&view) {
-        return Err(Failure::failed("a later release of Regrow has made this backup\n  use that release"));
+        return Err(Failure::failed("a later release of Regrow has made this backup").with_hint("use that release"));
     }
     match view.unknown.keys().next() {
-        Some(key) => Err(Failure::failed(format!(
-            "this release of Regrow cannot read the record {key} in the backup\n  use the release of the lost cluster, or a later one"
-        ))),
+        Some(key) => Err(Failure::failed(format!("this release of Regrow cannot read the record {key} in the backup"))
+            .with_hint("use the release of the lost cluster, or a later one")),
         None => Ok((view, keys)),
     }
 }

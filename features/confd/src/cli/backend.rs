@@ -148,9 +148,9 @@ impl Backend {
 }
 
 /// Replaces the advice of the commands that have `--store`.
-fn without_agent(Failure { code, message }: Failure) -> Failure {
-    let cause = message.lines().next().unwrap_or_default();
-    Failure::new(code, format!("{cause}\n  start an agent, or say where the keys are with --backend and --node"))
+fn without_agent(failure: Failure) -> Failure {
+    Failure::new(failure.code, failure.summary())
+        .with_hint("start an agent, or say where the keys are with --backend and --node")
 }
 
 async fn first_answer(nodes: &[String], read: impl AsyncFn(&str) -> Result<Values, String>) -> Result<Values, String> {

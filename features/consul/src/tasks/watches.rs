@@ -80,11 +80,12 @@ async fn follow(name: String, watch: Watch, registry: Arc<RegistryApi>) {
 
 /// A blocking query. Returns the index and the answer.
 async fn ask(registry: &RegistryApi, watch: &Watch, index: u64) -> Result<(u64, Value), String> {
-    let client = Client::find(None, &registry.agent.data, &Default::default()).map_err(|failure| failure.message)?;
+    let client =
+        Client::find(None, &registry.agent.data, &Default::default()).map_err(|failure| failure.to_string())?;
     let request = Request::get(format!("{}&index={index}", watch.path)).header("host", "localhost");
     let request = request.header("x-consul-token", watch.token.as_deref().unwrap_or_default());
     let request = request.body(Body::empty()).map_err(|error| error.to_string())?;
-    let (head, body) = client.pass_on(request).await.map_err(|failure| failure.message)?.into_parts();
+    let (head, body) = client.pass_on(request).await.map_err(|failure| failure.to_string())?.into_parts();
     let body = to_bytes(Body::new(body), ANSWER_BYTES_MAX).await.map_err(|error| error.to_string())?;
     match (head.status, head.headers.get("x-consul-index").and_then(|it| it.to_str().ok()?.parse().ok())) {
         (StatusCode::OK, Some(index)) => Ok((index, serde_json::from_slice(&body).map_err(|error| error.to_string())?)),

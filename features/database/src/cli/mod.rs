@@ -91,7 +91,7 @@ impl Consent {
             return Ok(());
         }
         if !can_ask() {
-            return Err(Failure::new(Code::Refused, format!("{consequence}\n  nothing was changed: add --yes")));
+            return Err(Failure::new(Code::Refused, consequence).with_hint("nothing was changed: add --yes"));
         }
         confirm(&format!("{consequence}\nGo on?"))
     }

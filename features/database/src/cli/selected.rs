@@ -7,17 +7,17 @@ use regrow_app_planner::DeployDetails;
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure};
 use regrow_client::target::Target;
+use regrow_client::wait::{Late, Wait};
 use regrow_database_planner::DatabaseStatus;
 use regrow_model::database::DatabaseChange;
 use regrow_model::spec::Engine;
 use regrow_model::{InstanceId, Name};
 use regrow_shell::cli::run_in;
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// The checks of a service need a moment to find a new primary.
 const PRIMARY_TIME_MAX: Duration = Duration::from_secs(60);
-const POLL_PERIOD: Duration = Duration::from_millis(250);
 
 pub(super) struct SelectedDatabase<'a> {
     target: &'a Target,
@@ -94,16 +94,18 @@ impl<'a> SelectedDatabase<'a> {
 
     /// Reads the status again until it has a primary and `is_wanted` holds.
     pub(super) async fn wait_for(&mut self, is_wanted: impl Fn(&DatabaseStatus) -> bool) -> Result<(), Failure> {
-        let start = Instant::now();
-        while start.elapsed() < PRIMARY_TIME_MAX {
-            let app: DeployDetails = self.client.get(&format!("/api/deploys/{}", self.app.status.name)).await?;
+        let path = format!("/api/deploys/{}", self.app.status.name);
+        let mut wait = Wait::up_to(PRIMARY_TIME_MAX);
+        loop {
+            let app: DeployDetails = wait.request(async || self.client.get(&path).await).await?;
             self.status = find(&app, Some(&self.status.name))?.clone();
             if self.status.primary.is_some() && is_wanted(&self.status) {
                 return Ok(());
             }
-            tokio::time::sleep(POLL_PERIOD).await;
+            let group = &self.status.group;
+            let late = |Late| Failure::new(Code::TimedOut, format!("{group} does not serve yet: see `regrow status`"));
+            wait.pause(&format!("Waiting for {group} to serve")).await.map_err(late)?;
         }
-        Err(Failure::new(Code::TimedOut, format!("{} does not serve yet: see `regrow status`", self.status.group)))
     }
 }
 

@@ -188,9 +188,9 @@ impl Packer {
             }
             Err(failure) if failure.code == regrow_client::exit::Code::NotFound => Failure::usage(format!(
                 "{error}\n  {}\n  to let Packer take it, add:\n\n{PINNED_PACKER}",
-                failure.message
+                failure.to_string()
             )),
-            Err(failure) => Failure::usage(format!("{error}\n  Packer cannot take it: {}", failure.message)),
+            Err(failure) => Failure::usage(format!("{error}\n  Packer cannot take it: {}", failure)),
         }
     }
 }

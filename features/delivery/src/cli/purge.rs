@@ -79,13 +79,11 @@ impl PurgeImages {
 
 async fn groups(target: &Target) -> Result<Vec<MachineGroupStatus>, Failure> {
     let unknown = |code, why: &str| {
-        Failure::new(
-            code,
-            format!("cannot tell which images groups use: {why}\n  if no cluster uses them, add --no-cluster"),
-        )
+        Failure::new(code, format!("cannot tell which images groups use: {why}"))
+            .with_hint("if no cluster uses them, add --no-cluster")
     };
     let status = async { target.client()?.get::<Status>("/api/status").await };
-    match status.await.map_err(|failure| unknown(failure.code, &failure.message))? {
+    match status.await.map_err(|failure| unknown(failure.code, &failure.to_string()))? {
         _ if regrow_client::connection::last_answer_was_stale() => {
             Err(unknown(Code::Unreachable, "the agent has no store"))
         }

@@ -120,7 +120,7 @@ impl Change {
             if start.elapsed() >= self.wait {
                 let why = address.problem.as_ref().or(pool.problem.as_ref()).map(|why| format!(": {why}"));
                 let message = format!("{} is still {}{}", address.address, address.state(), why.unwrap_or_default());
-                return Err(Failure::new(Code::TimedOut, format!("{message}\n  the agent keeps trying")));
+                return Err(Failure::new(Code::TimedOut, message).with_hint("the agent keeps trying"));
             }
             tokio::time::sleep(POLL).await;
             pool = client.get(&path).await?;

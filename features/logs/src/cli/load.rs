@@ -81,14 +81,14 @@ impl Load {
         while let Some(documents) = delivery.request() {
             let reply = match self.step(LoadStep::Send(documents.to_vec())).await {
                 Err(it) if matches!(it.code, Code::Unreachable | Code::TimedOut) => {
-                    Reply::All(Verdict::Retry(it.message))
+                    Reply::All(Verdict::Retry(it.to_string()))
                 }
                 reply => reply?,
             };
             let Err(why) = delivery.settle(reply) else { continue };
             let why = plain(why.lines().next().unwrap_or_default());
             if began.elapsed() > BATCH_MAX {
-                return Err(Failure::new(Code::Unreachable, format!("{why}\n  run the same command to load the rest")));
+                return Err(Failure::new(Code::Unreachable, why).with_hint("run the same command to load the rest"));
             }
             if !std::mem::replace(&mut is_reported, true) {
                 say(format!("regrow: retrying: {why}"));

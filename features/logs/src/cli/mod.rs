@@ -139,7 +139,7 @@ impl Logs {
         let name = Name::new(name).map_err(|_| Failure::usage(format!("`{name}` {wrong}")))?;
         self.show(&target.client()?, &name).await.map_err(|failure| match failure.code {
             Code::NotFound if name.as_str() == "load" => {
-                Failure::new(failure.code, format!("{}\n  {how_to_load}", failure.message))
+                Failure::new(failure.code, failure.to_string()).with_hint(how_to_load)
             }
             _ => failure,
         })

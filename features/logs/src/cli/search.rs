@@ -124,9 +124,9 @@ impl Logs {
                     }
                     self.print_passages(response.found.passages(&[]).iter().rev())?;
                     request.after.extend(response.positions);
-                    check_complete(&response.missing).err().map(|failure| failure.message)
+                    check_complete(&response.missing).err().map(|failure| failure.to_string())
                 }
-                Err(failure) if matches!(failure.code, Code::Unreachable | Code::TimedOut) => Some(failure.message),
+                Err(failure) if matches!(failure.code, Code::Unreachable | Code::TimedOut) => Some(failure.to_string()),
                 Err(failure) => return Err(failure),
             };
             if problem != reported {

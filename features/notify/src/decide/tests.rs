@@ -147,6 +147,32 @@ fn an_outage_without_a_failure_is_reported_until_it_ends() {
 }
 
 #[test]
+fn a_critical_problem_opens_an_incident_and_a_warning_keeps_it_open() {
+    use regrow_model::condition::Condition;
+    let mut scene = Scene::new(slack("#ops"));
+    let report =
+        |scene: &mut Scene, condition| scene.world.put(regrow_model::key::Record::Condition(name("n2"), condition));
+    let warning = Condition { address: Some("the address is gone".to_owned()), ..Condition::default() };
+    report(&mut scene, warning.clone());
+    scene.pass(100);
+    assert_eq!(scene.open(), []);
+
+    report(&mut scene, Condition { disk: Some("a program has printed hunter2".to_owned()), ..Condition::default() });
+    scene.pass(40);
+    assert_eq!(scene.open(), []);
+    scene.pass(10);
+    assert_eq!(scene.posts(), ["[shop] node/n2 has failed"]);
+    assert_eq!(scene.attempts[0].notice.summary, "Node n2 is sick: see `regrow explain node/n2`");
+
+    report(&mut scene, warning);
+    scene.pass(100);
+    assert_eq!(scene.open(), [Topic::Failed]);
+    report(&mut scene, Condition::default());
+    scene.pass(100);
+    assert_eq!((scene.open(), scene.posts().len()), (vec![], 1));
+}
+
+#[test]
 fn healthy_instances_without_a_primary_are_an_outage() {
     let mut scene = Scene::new(slack("#ops"));
     scene.world.service("web", json!({"checks": [{"http": "/"}], "primary": {"http": "/primary"}}));

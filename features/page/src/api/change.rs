@@ -7,7 +7,7 @@ use super::{Pages, basis};
 use axum::body::Bytes;
 use axum::extract::State;
 use axum::response::{IntoResponse, Redirect, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use regrow_api::access::{Outcome, Target};
 use regrow_api::mount::{name, not_found, usage};
 use regrow_api::wire::{Applied, Refusal};
@@ -117,7 +117,7 @@ enum Order {
 }
 
 /// A button that leads to the plan, if the viewer may use it.
-pub(super) fn button(viewer: &Viewer, verb: Verb, name: &str) -> Markup {
+pub(super) fn button(viewer: &Viewer, verb: Verb, name: &str) -> Html {
     html! {
         @if let Some(button) = allowed(viewer, verb) {
             a.button href=(url("/ui/change", [("do", button.key), ("name", name)])) { (button.label) "…" }
@@ -126,7 +126,7 @@ pub(super) fn button(viewer: &Viewer, verb: Verb, name: &str) -> Markup {
 }
 
 /// The same with fields to fill in.
-pub(super) fn form(viewer: &Viewer, verb: Verb, name: &str, fields: Markup) -> Markup {
+pub(super) fn form(viewer: &Viewer, verb: Verb, name: &str, fields: Html) -> Html {
     html! {
         @if let Some(button) = allowed(viewer, verb) {
             form action="/ui/change" {
@@ -272,7 +272,7 @@ impl Change {
         ))
     }
 
-    async fn steps(&self, pages: &Pages, viewer: &Viewer) -> Result<Vec<Markup>, Refusal> {
+    async fn steps(&self, pages: &Pages, viewer: &Viewer) -> Result<Vec<Html>, Refusal> {
         let command = match &self.order {
             Order::Command(command) => command,
             Order::Deploy(name, request) => return of_deploy(pages, name, request).await,
@@ -291,7 +291,7 @@ impl Change {
                 .map(|it| html! { (link("instance", &it.instance)) " " (drained(it.effect)) })
                 .collect());
         }
-        let mut steps: Vec<Markup> =
+        let mut steps: Vec<Html> =
             plan.instance_actions().map(|step| html! { b { (step.object) } ": " (step.why) }).collect();
         if let Command::Replace { group, .. } | Command::Restart(Restart::Group(group)) = command {
             let snapshot = pages.dashboard.snapshot().await?;
@@ -324,7 +324,7 @@ impl Change {
 }
 
 /// Refuses what the deploy would refuse. The way back names its release and its changes.
-async fn of_deploy(pages: &Pages, name: &Name, request: &app::Request) -> Result<Vec<Markup>, Refusal> {
+async fn of_deploy(pages: &Pages, name: &Name, request: &app::Request) -> Result<Vec<Html>, Refusal> {
     pages.dashboard.preview(Command::Deploy(name.clone(), request.clone().into())).await?;
     let name = name.clone();
     let is_back = matches!(request, app::Request::Back(_));
@@ -340,7 +340,7 @@ async fn of_deploy(pages: &Pages, name: &Name, request: &app::Request) -> Result
 }
 
 /// All parameters of a run, also those that were left at their defaults.
-async fn parameters(pages: &Pages, job: &Name, request: &RunRequest) -> Result<Vec<Markup>, Refusal> {
+async fn parameters(pages: &Pages, job: &Name, request: &RunRequest) -> Result<Vec<Html>, Refusal> {
     pages.dashboard.check_run(job.clone(), request.clone()).await?;
     let all = pages.jobs.jobs().await?.remove(job).into_iter().flat_map(|job| job.parameters);
     let line = |(name, parameter): (String, Parameter)| {

@@ -1,13 +1,13 @@
 //! Small charts, as SVG. Their axes begin at 0.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::fmt::Write;
 
 const WIDTH: f64 = 240.0;
 const HEIGHT: f64 = 40.0;
 
 /// Values at equal distances, the oldest first, as steps.
-pub(super) fn line(values: &[f64], least_top: f64) -> Markup {
+pub(super) fn line(values: &[f64], least_top: f64) -> Html {
     let top = values.iter().copied().fold(least_top, f64::max);
     let mut path = String::new();
     for (number, value) in values.iter().enumerate() {
@@ -21,7 +21,7 @@ pub(super) fn line(values: &[f64], least_top: f64) -> Markup {
 }
 
 /// The same as bars.
-pub(super) fn bars(values: &[f64], least_top: f64) -> Markup {
+pub(super) fn bars(values: &[f64], least_top: f64) -> Html {
     let (top, width) = (values.iter().copied().fold(least_top, f64::max), WIDTH / values.len() as f64);
     frame(
         values,
@@ -34,7 +34,7 @@ pub(super) fn bars(values: &[f64], least_top: f64) -> Markup {
 }
 
 /// How much of something is used, as a number and a bar.
-pub(super) fn share(used: u64, all: u64) -> Markup {
+pub(super) fn share(used: u64, all: u64) -> Html {
     let percent = percent(used, all);
     html! { (percent) " %" progress.warning[percent >= 90] max="100" value=(percent) {} }
 }
@@ -47,7 +47,7 @@ fn y(value: f64, top: f64) -> f64 {
     HEIGHT - 1.0 - value / top * (HEIGHT - 4.0)
 }
 
-fn frame(values: &[f64], drawing: Markup) -> Markup {
+fn frame(values: &[f64], drawing: Html) -> Html {
     let (least, most) = (values.iter().copied().reduce(f64::min), values.iter().copied().reduce(f64::max));
     html! {
         svg.chart viewBox={ "0 0 " (WIDTH) " " (HEIGHT) } preserveAspectRatio="none" role="img" {

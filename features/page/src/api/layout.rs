@@ -4,8 +4,8 @@ use super::viewer::Viewer;
 use super::widgets::{Tone, badge, sentence};
 use super::{LogSource, Pages, refused};
 use axum::http::{StatusCode, header};
-use axum::response::{Html, IntoResponse, Response};
-use maud::{DOCTYPE, Markup, html};
+use axum::response::{IntoResponse, Response};
+use maud::{DOCTYPE, Html, html};
 use regrow_api::OutputOf;
 use regrow_api::wire::Refusal;
 use regrow_control::access::Asked;
@@ -28,8 +28,8 @@ pub(super) const POLICY: &str = "default-src 'none'; script-src 'self'; style-sr
 pub(super) struct Content {
     pub(super) status: StatusCode,
     pub(super) title: String,
-    pub(super) main: Vec<Markup>,
-    pub(super) side: Vec<Markup>,
+    pub(super) main: Vec<Html>,
+    pub(super) side: Vec<Html>,
     /// Followed below the main sections.
     pub(super) log: Option<LogSource>,
     pub(super) refresh: Refresh,
@@ -46,7 +46,7 @@ pub(super) enum Refresh {
 }
 
 impl Content {
-    pub(super) fn new(title: impl ToString, main: Vec<Markup>) -> Content {
+    pub(super) fn new(title: impl ToString, main: Vec<Html>) -> Content {
         Content { title: title.to_string(), main, ..Content::default() }
     }
 
@@ -66,7 +66,7 @@ impl Content {
 
 pub(super) fn page(viewer: &Viewer, status: &Status, content: &Content) -> Response {
     let cluster = status.cluster.as_ref().map_or("Regrow", Name::as_str);
-    let sections = |all: &[Markup]| html! { @for section in all { div data-section { (section) } } };
+    let sections = |all: &[Html]| html! { @for section in all { div data-section { (section) } } };
     let body = html! {
         header {
             a.brand href="/" { img src="/ui/assets/icon.svg" alt=""; (cluster) }
@@ -129,7 +129,7 @@ pub(super) fn tabs(viewer: &Viewer) -> impl Iterator<Item = (&'static str, &'sta
 }
 
 /// The first section of every page.
-pub(super) fn health(viewer: &Viewer, status: &Status) -> Markup {
+pub(super) fn health(viewer: &Viewer, status: &Status) -> Html {
     match status.health {
         _ if !viewer.sees_cluster() => html! {},
         _ if status.store_outage.is_some() => badge(Tone::Bad, "store unreachable"),
@@ -142,7 +142,7 @@ pub(super) fn health(viewer: &Viewer, status: &Status) -> Markup {
 }
 
 /// A page without anything of the cluster.
-pub(super) fn document(status: StatusCode, title: &str, body: Markup) -> Response {
+pub(super) fn document(status: StatusCode, title: &str, body: Html) -> Response {
     let document = html! {
         (DOCTYPE)
         html lang="en" {
@@ -163,7 +163,7 @@ pub(super) fn document(status: StatusCode, title: &str, body: Markup) -> Respons
         (header::REFERRER_POLICY, "same-origin"),
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
     ];
-    (status, headers, Html(document.into_string())).into_response()
+    (status, headers, axum::response::Html(document.into_string())).into_response()
 }
 
 fn log_title(log: &LogSource) -> &'static str {

@@ -161,7 +161,9 @@ impl Follower {
                 snapshot: of,
                 refresh: content.refresh,
                 shape: content.shape(),
-                sections: sections.map(|(number, html)| event(&Update::Section(number, &html.0))).collect(),
+                sections: sections
+                    .map(|(number, html)| event(&Update::Section(number, &html.clone().into_string())))
+                    .collect(),
                 log: content.log,
             }));
         }

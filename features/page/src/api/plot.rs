@@ -4,7 +4,7 @@
 
 use super::axis::{Axis, percent, short};
 use super::widgets::{clock, empty, sentence};
-use maud::{Markup, html};
+use maud::{Html, html};
 use regrow_logs::{AggregateRow, AggregateTable, Grouping, rfc3339, rounded};
 use regrow_model::Time;
 use regrow_model::spec::Statistic;
@@ -45,7 +45,7 @@ impl Plot<'_> {
         }
     }
 
-    pub(super) fn bars(&self) -> Markup {
+    pub(super) fn bars(&self) -> Html {
         let rows = self.rows(BARS_MAX);
         let axis = Axis::over(rows.iter().map(|(_, figure)| *figure));
         let drawing = html! { div.bars {
@@ -70,7 +70,7 @@ impl Plot<'_> {
     }
 
     /// `starts`: the start of each step, in order.
-    pub(super) fn over_time(&self, starts: &[u64]) -> Markup {
+    pub(super) fn over_time(&self, starts: &[u64]) -> Html {
         let rows = self.rows(LINES_MAX);
         let figures = rows.iter().flat_map(|(row, _)| starts.iter().filter_map(|start| self.figure_at(row, *start)));
         let axis = Axis::over(figures);
@@ -99,7 +99,7 @@ impl Plot<'_> {
         self.frame(&rows, drawing)
     }
 
-    fn line(&self, row: &AggregateRow, starts: &[u64], axis: &Axis) -> Markup {
+    fn line(&self, row: &AggregateRow, starts: &[u64], axis: &Axis) -> Html {
         let last_index = starts.len().saturating_sub(1).max(1);
         let points = Vec::from_iter(starts.iter().enumerate().map(|(index, &start)| {
             let figure = self.figure_at(row, start)?;
@@ -134,7 +134,7 @@ impl Plot<'_> {
         truncated(row.label(self.grouping), LABEL_BYTES_MAX)
     }
 
-    fn frame(&self, shown: &[(&AggregateRow, f64)], drawing: Markup) -> Markup {
+    fn frame(&self, shown: &[(&AggregateRow, f64)], drawing: Html) -> Html {
         if self.table.rows.is_empty() {
             return empty("No line matches in this time.");
         }

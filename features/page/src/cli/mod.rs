@@ -47,8 +47,9 @@ impl Ui {
             None => "/".to_owned(),
         };
         let port = self.port.unwrap_or(0);
-        let cannot_listen =
-            |error| Failure::failed(format!("cannot listen on 127.0.0.1:{port}: {error}\n  choose another --port"));
+        let cannot_listen = |error| {
+            Failure::failed(format!("cannot listen on 127.0.0.1:{port}: {error}")).with_hint("choose another --port")
+        };
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await.map_err(cannot_listen)?;
         let admission = Arc::new(Admission::new(listener.local_addr().map_err(cannot_listen)?, first_page));
         print(&format!("{}\n", admission.link()))?;

@@ -89,7 +89,7 @@ async fn respond(mut request: Request<Incoming>, relay: &mut Relay, admission: &
                 Ok(response) => response.map(Body::new),
                 Err(failure) => {
                     say(format!("regrow: {failure}"));
-                    (StatusCode::BAD_GATEWAY, failure.message).into_response()
+                    (StatusCode::BAD_GATEWAY, failure.to_string()).into_response()
                 }
             }
         }

@@ -122,12 +122,11 @@ impl Reachability {
         let silent: Vec<String> = silent.into_iter().collect();
         Err(Failure::new(
             Code::Failed,
-            format!(
-                "{} of {all} members did not answer: {}\n  run `regrow explain node/NAME` for details; firewalls must allow \
+            format!("{} of {all} members did not answer: {}", silent.len(), silent.join(", ")),
+        )
+        .with_hint(
+            "run `regrow explain node/NAME` for details; firewalls must allow \
                                  UDP and TCP on the gossip port in both directions",
-                silent.len(),
-                silent.join(", ")
-            ),
         ))
     }
 }

@@ -33,10 +33,8 @@ impl Example {
         let folder = &self.folder;
         if let Some(path) = FILES.iter().map(|(name, _)| folder.join(name)).find(|path| path.symlink_metadata().is_ok())
         {
-            return Err(Failure::new(
-                Code::Refused,
-                format!("{} exists; nothing was written\n  name another folder: regrow example FOLDER", path.display()),
-            ));
+            return Err(Failure::new(Code::Refused, format!("{} exists; nothing was written", path.display()))
+                .with_hint("name another folder: regrow example FOLDER"));
         }
         let cannot =
             |path: &Path, error: &std::io::Error| Failure::failed(format!("cannot write {}: {error}", path.display()));

@@ -22,7 +22,7 @@ pub(super) const VERSION: &str = env!("REGROW_VERSION");
 /// The end of `regrow --help`, and of the error for an unknown command.
 pub(super) const NOTE: Option<&str> = None;
 /// The end of the error for an agent that cannot be reached.
-pub(super) const UNREACHABLE_HINT: &str = "";
+pub(super) const UNREACHABLE_HINT: Option<&str> = None;
 
 #[derive(clap::Subcommand)]
 pub(super) enum Command {

@@ -37,8 +37,9 @@ impl Import {
         let variables = regrow_compose::dotenv::check_decrypted(&text)
             .and_then(|()| if text.contains(VAULT) { self.vault(&text) } else { self.dotenv(&text) });
         let values = variables.and_then(|variables| self.named(variables));
-        let values =
-            values.map_err(|why| Failure::usage(format!("{}: {why}\n  nothing was changed", self.file.display())))?;
+        let values = values.map_err(|why| {
+            Failure::usage(format!("{}: {why}", self.file.display())).with_hint("nothing was changed")
+        })?;
         self.options.send(client, &values).await
     }
 

@@ -81,7 +81,8 @@ fn folder(target: &Target) -> Result<regrow_client::keys::Folder, Failure> {
         let hint = "to create them, run `regrow init`; to use another data folder, add --data DIR";
         Failure::new(
             regrow_client::exit::Code::NotFound,
-            format!("there are no keys: {} does not exist\n  {hint}", path.display()),
+            format!("there are no keys: {} does not exist", path.display()),
         )
+        .with_hint(hint)
     })
 }

@@ -58,17 +58,16 @@ fn chosen(folder: &Folder, which: &str) -> Result<Vec<CertificateInfo>, Failure>
         let hint = "`regrow key ls` lists all certificates";
         return Err(Failure::new(
             Code::NotFound,
-            format!("no certificate with the serial number or name `{which}` was issued here\n  {hint}"),
-        ));
+            format!("no certificate with the serial number or name `{which}` was issued here"),
+        )
+        .with_hint(hint));
     }
     let own = certificates(&folder.path(keys::NODE))?.first().map(certificate_info).transpose()?;
     if let Some(own) = own.filter(|own| found.iter().any(|info| info.serial == own.serial)) {
         let hint = "first replace it with `regrow key rotate node`, then revoke the old one by its serial number";
-        let text = format!(
-            "this node still uses the certificate {}; other agents would refuse its connections\n  {hint}",
-            own.serial
-        );
-        return Err(Failure::new(Code::Refused, text));
+        let text =
+            format!("this node still uses the certificate {}; other agents would refuse its connections", own.serial);
+        return Err(Failure::new(Code::Refused, text).with_hint(hint));
     }
     Ok(found)
 }

@@ -57,7 +57,7 @@ fn node(folder: &Folder, more: &[String], validity: Validity) -> Result<(), Fail
     let (_, old) = folder.certificate(keys::NODE)?;
     let authority = Authority::of(folder, keys::CA_KEY)?.ok_or_else(|| {
         let hint = format!("on a node that has it, run `regrow key node {} --address IP`", old.subject);
-        Failure::new(Code::NotFound, format!("the private key of the certificate authority is missing\n  {hint}"))
+        Failure::new(Code::NotFound, "the private key of the certificate authority is missing").with_hint(hint)
     })?;
     let given: Vec<String> = old.names.iter().chain(more).cloned().collect();
     let names = keys::names(&old.subject, &given)?;
@@ -89,10 +89,9 @@ fn begin(folder: &Folder) -> Result<(), Failure> {
     let old = Authority::open(folder)?;
     if folder.path(keys::CA_OLD_KEY).exists() {
         let hint = "to finish it, run `regrow key rotate ca --finish`";
-        return Err(Failure::new(
-            Code::Refused,
-            format!("the last replacement of the authority is not finished\n  {hint}"),
-        ));
+        return Err(
+            Failure::new(Code::Refused, "the last replacement of the authority is not finished").with_hint(hint)
+        );
     }
     let _lock = folder.lock()?;
     let old_key = folder.read_if_there(keys::CA_KEY)?.unwrap_or_default();
@@ -118,14 +117,14 @@ fn finish(folder: &Folder) -> Result<(), Failure> {
     let authority = Authority::open(folder)?;
     if !folder.path(keys::CA_OLD_KEY).exists() {
         let hint = "to start one, run `regrow key rotate ca`";
-        return Err(Failure::new(Code::Refused, format!("no replacement of the authority is in progress\n  {hint}")));
+        return Err(Failure::new(Code::Refused, "no replacement of the authority is in progress").with_hint(hint));
     }
     let own = certificates(&folder.path(keys::NODE))?.first().map(certificate_info).transpose()?;
     let name = certificate_info(authority.certificate())?;
     if own.is_some_and(|own| own.issuer != name.issuer) {
         let hint = "to replace it, run `regrow key rotate node`";
-        let text = format!("this node still uses a certificate of the old authority\n  {hint}");
-        return Err(Failure::new(Code::Refused, text));
+        let text = "this node still uses a certificate of the old authority";
+        return Err(Failure::new(Code::Refused, text).with_hint(hint));
     }
     let (revoked, number) = revoked_serials(&folder.path(keys::CRL))?;
     let lock = folder.lock()?;

@@ -70,7 +70,7 @@ impl Node {
         let folder = super::folder(target)?;
         if !self.worker && is_worker(&folder, &self.name)? {
             let hint = format!("add --worker; to make it a control node, first run `regrow node remove {name}`");
-            return Err(Failure::new(Code::Refused, format!("{name} is a worker\n  {hint}")));
+            return Err(Failure::new(Code::Refused, format!("{name} is a worker")).with_hint(hint));
         }
         let wanted =
             CertificateRequest { subject: self.name.clone(), purpose, names, lifetime: self.validity.lifetime() };
@@ -150,7 +150,7 @@ fn out(given: Option<PathBuf>, name: &str) -> Result<Folder, Failure> {
     let path = given.unwrap_or_else(|| PathBuf::from(format!("{name}-keys")));
     if path.exists() {
         let hint = "choose another folder with --out, or move this one away";
-        return Err(Failure::new(Code::Refused, format!("{} already exists\n  {hint}", path.display())));
+        return Err(Failure::new(Code::Refused, format!("{} already exists", path.display())).with_hint(hint));
     }
     Ok(Folder::at(path))
 }

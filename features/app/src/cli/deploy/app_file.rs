@@ -84,9 +84,9 @@ pub(super) fn default_file(folder: &Path, is_printed: bool) -> Result<Option<&'s
         Err(Failure::usage(format!("rename regrow.yml to {DEFAULT}")))
     } else if has(&"Procfile") && has(&"Dockerfile") && !is_printed {
         Err(Failure::usage(
-            "there is a Procfile and a Dockerfile, so it is not clear whether the app runs in containers\n  \
-             add `--file Procfile` or `--file Dockerfile`",
-        ))
+            "there is a Procfile and a Dockerfile, so it is not clear whether the app runs in containers",
+        )
+        .with_hint("add `--file Procfile` or `--file Dockerfile`"))
     } else {
         // Reading a Procfile under a wrong name says how to rename it.
         let misnamed = || procfile::lookalike(folder).map(|_| "Procfile");

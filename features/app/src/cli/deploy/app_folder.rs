@@ -5,13 +5,14 @@ use super::app_flags::AppFlags;
 use super::compose::{self, Values};
 use super::secrets::SecretValues;
 use super::{detection, kept_files};
-use crate::decide::default_spec::{DefaultSpec, Settings};
+use crate::decide::default_spec::{DefaultSpec, OwnImage, Settings};
 use crate::decide::project::default_name;
 use crate::decide::state_warnings::SpecSource;
 use regrow_build::Scratch;
 use regrow_build::app::{Process, Slug, procfile};
 use regrow_client::bundle::{self, DEFAULT};
 use regrow_client::exit::{Failure, plain, say};
+use regrow_compose::to_yaml;
 use regrow_control::apply::{self, ResolveErrors, SizeLimit};
 use regrow_model::Name;
 use regrow_model::app::{CopyFiles, Prefix};
@@ -159,24 +160,19 @@ impl<'a> AppFolder<'a> {
                 of_processes(&detection::processes(&slug.source_files()?, self.member(), &default)?)?
             }
             AppFile::Missing if self.needs_server_build() => {
-                return Err(Failure::usage(format!(
-                    "there is no {DEFAULT}, Procfile, Dockerfile or compose.yaml in {}\n  \
-                     write a Procfile with a line like `web: node server.js`, or let the nodes build it with `--sandbox --build server`",
-                    self.path.display()
-                )));
+                return Err(Failure::usage(format!("there is no {DEFAULT}, Procfile, Dockerfile or compose.yaml in {}", self.path.display())).with_hint("write a Procfile with a line like `web: node server.js`, or let the nodes build it with `--sandbox --build server`"));
             }
             AppFile::Missing => of_processes(&procfile::read(&self.path)?)?,
             AppFile::Dockerfile(name) => {
                 let source = image_of(name);
-                let image = &slug.images[&source.key()];
-                let text =
-                    default.of_dockerfile(&image.exposed, &image.volumes, image.start_period, image.has_own_init);
-                let build = source
-                    .build
-                    .dockerfile
-                    .as_ref()
-                    .map(|_| format!("    build: {}\n", serde_json::json!(source.build)));
-                text + &build.unwrap_or_default()
+                let facts = &slug.images[&source.key()];
+                to_yaml(&default.of_dockerfile(&OwnImage {
+                    build: &source.build,
+                    exposed: &facts.exposed,
+                    volumes: &facts.volumes,
+                    start_period: facts.start_period,
+                    has_own_init: facts.has_own_init,
+                }))
             }
             AppFile::Compose(file) => {
                 let translation = compose::translate(&slug.source_files()?, file, &default, self.flags, values)?;
@@ -254,7 +250,8 @@ impl<'a> AppFolder<'a> {
             processes.extend(kept_files::migration_of_build(&files, &data, &processes));
         }
         let lines = Vec::from_iter(processes.iter().map(|process| (process.name.clone(), process.shell_line())));
-        default.of_procfile(&lines, &data).map_err(Failure::usage)
+        let spec = default.of_procfile(&lines, &data).map_err(Failure::usage)?;
+        Ok(to_yaml(&spec))
     }
 
     /// Refuses a new PostgreSQL for code that would go on writing to SQLite.
@@ -263,11 +260,12 @@ impl<'a> AppFolder<'a> {
         let find =
             |source: &regrow_detect::Source<'_>| regrow_detect::sqlite::only_database_of_django(source).map(plain);
         let Some(settings) = files.detect(self.member(), find) else { return Ok(()) };
-        Err(Failure::usage(format!(
-            "{settings} has only SQLite, so the app would not use its PostgreSQL\n  \
-             add the packages dj-database-url and psycopg[binary], and end the file with these lines:\n    \
+        Err(Failure::usage(format!("{settings} has only SQLite, so the app would not use its PostgreSQL")).with_hint(
+            format!(
+                "add the packages dj-database-url and psycopg[binary], and end the file with these lines:\n    \
              import dj_database_url\n    DATABASES = {{\"default\": dj_database_url.config()}}"
-        )))
+            ),
+        ))
     }
 
     /// A forgotten `--file` must not replace all services of a Compose file by one.
@@ -305,9 +303,8 @@ fn app_name(flags: &AppFlags, folder: &Path, file: &AppFile) -> Result<Name, Fai
             )))
         }
         AppFile::Spec(spec, _) => spec.app.clone().ok_or_else(|| {
-            Failure::usage(format!(
-                "{DEFAULT} is the spec of a cluster\n  run `regrow apply`, or change its `cluster:` to `app:`"
-            ))
+            Failure::usage(format!("{DEFAULT} is the spec of a cluster"))
+                .with_hint("run `regrow apply`, or change its `cluster:` to `app:`")
         }),
         AppFile::Procfile(_) | AppFile::Dockerfile(_) | AppFile::Missing | AppFile::Compose(_) => {
             let own = default_name(folder);

@@ -102,7 +102,7 @@ impl Builds<'_> {
             Code::Failed => Failure::failed(format!(
                 "{} was not built, and nothing was changed: {}",
                 self.app,
-                plain_lines(&failure.message)
+                plain_lines(&failure.to_string())
             )),
             _ => failure,
         })

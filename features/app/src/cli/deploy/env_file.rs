@@ -69,7 +69,7 @@ fn check_not_shipped(file: &Path, folder: &Path, sources: &[PathBuf]) -> Result<
         .canonicalize()
         .is_ok_and(|file| file.strip_prefix(folder).is_ok_and(|relative| sources.iter().any(|other| other == relative)))
     {
-        return Err(Failure::usage(format!("{} would be shipped with the app\n  {REMEDY}", file.display())));
+        return Err(Failure::usage(format!("{} would be shipped with the app", file.display())).with_hint(REMEDY));
     }
     report_shipped(sources);
     Ok(())

@@ -205,8 +205,8 @@ impl Folder {
             } else {
                 continue;
             };
-            let message = format!("the app has its own {variable}, so it would not use the new database\n  {remedy}");
-            return Err(Failure::new(Code::Refused, message));
+            let message = format!("the app has its own {variable}, so it would not use the new database");
+            return Err(Failure::new(Code::Refused, message).with_hint(remedy));
         }
         Ok(())
     }

@@ -89,10 +89,8 @@ pub(super) fn move_to_seeds(slug: &mut Slug<'_>, spec: &Spec) -> Result<Vec<Stri
                 matches!(slug.files.get(&path), Some(SlugFile::File { path, .. }) if local_state::is_database(path));
             if is_database && let Some(file) = slug.files.remove(&path) {
                 if has_journal(&file) {
-                    return Err(Failure::usage(format!(
-                        "{} is in use, so its copy would be incomplete\n  stop the program that has it open, or name it in .regrowignore",
-                        plain(&path)
-                    )));
+                    return Err(Failure::usage(format!("{} is in use, so its copy would be incomplete", plain(&path)))
+                        .with_hint("stop the program that has it open, or name it in .regrowignore"));
                 }
                 say(format!("The shipped {} is used only if the app has none yet.", plain(&path)));
                 slug.files.insert(format!("{SEED_FOLDER}/{path}"), file);

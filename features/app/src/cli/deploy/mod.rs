@@ -29,7 +29,7 @@ use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, say};
 use regrow_client::target::Target;
 use regrow_model::Name;
-use wait::Wait;
+use wait::WaitFlags;
 
 /// Deploy the app in this folder, or list and steer its releases
 ///
@@ -117,7 +117,7 @@ struct Change {
     /// The deploy
     name: Option<Name>,
     #[command(flatten)]
-    wait: Wait,
+    wait: WaitFlags,
 }
 
 #[derive(Args)]

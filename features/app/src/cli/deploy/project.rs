@@ -90,13 +90,10 @@ pub(super) fn confirm_takeover(
         say(format!("warning: {finding}\n  {advice}"));
         return confirm(&format!("Replace {app} with this folder, which then gets its variables and data?"));
     }
-    Err(Failure::new(
-        Code::Refused,
-        format!(
-            "{finding}; nothing was changed\n  {advice}\n  \
+    Err(Failure::new(Code::Refused, format!("{finding}; nothing was changed")).with_hint(format!(
+        "{advice}\n  \
              to replace {app} and keep its variables and data, add `--take-over` once"
-        ),
-    ))
+    )))
 }
 
 /// `3f9a1c0` for the subject `3f9a1c0 Fix the cart`.

@@ -11,7 +11,7 @@ pub(super) type SecretValues = BTreeMap<Name, String>;
 
 /// The variables of an environment file. No error quotes the file.
 pub(super) fn read_variables(path: &Path) -> Result<BTreeMap<String, String>, Failure> {
-    let refuse = |why: &str| Failure::usage(format!("{}: {why}\n  nothing was changed", path.display()));
+    let refuse = |why: &str| Failure::usage(format!("{}: {why}", path.display())).with_hint("nothing was changed");
     let text = regrow_text::read(path).map_err(Failure::usage)?;
     // As after a failed `sops --decrypt >FILE`.
     if text.trim().is_empty() {

@@ -5,12 +5,11 @@ use regrow_api::wire::Applied;
 use regrow_app_planner::{DeployDetails, Progress};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, print_json, say};
-use std::time::{Duration, Instant};
-
-const POLL: Duration = Duration::from_millis(200);
+use regrow_client::wait::{Late, Wait};
+use std::time::Duration;
 
 #[derive(Args)]
-pub(super) struct Wait {
+pub(super) struct WaitFlags {
     /// Wait for the verdicts, at most this long. The exit code is 1 if the last commit fails
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
     wait: Option<Duration>,
@@ -19,15 +18,16 @@ pub(super) struct Wait {
     json: bool,
 }
 
-impl Wait {
+impl WaitFlags {
     /// Prints new verdicts until the deploy is idle. The branch's head must run then.
     pub(super) async fn run(&self, client: &Client, before: &DeployDetails, applied: &Applied) -> Result<(), Failure> {
         let Some(wait) = self.wait else { return if self.json { print_json(applied) } else { Ok(()) } };
-        let start = Instant::now();
+        let mut waiting = Wait::up_to(wait);
         let name = &before.status.name;
+        let path = format!("/api/deploys/{name}");
         let mut known = before.commits.clone();
         loop {
-            let now: DeployDetails = client.get(&format!("/api/deploys/{name}")).await?;
+            let now: DeployDetails = waiting.request(async || client.get(&path).await).await?;
             for commit in now.commits.iter().rev().filter(|commit| !commit.verdict.is_pending()) {
                 if !known
                     .iter()
@@ -39,16 +39,15 @@ impl Wait {
             if Some(now.revision) >= applied.revision && !now.fetching && now.status.state != Progress::Deploying {
                 return self.json.then(|| print_json(&now)).transpose().and_then(|_| result(&now));
             }
-            if start.elapsed() >= wait {
+            let why = now.status.notes.first().map_or("it fetches", String::as_str);
+            if let Err(Late) = waiting.pause(&format!("Waiting: {why}")).await {
                 let wait = humantime::format_duration(wait);
-                let why = now.status.notes.first().map_or("it fetches", String::as_str);
                 return Err(Failure::new(
                     Code::TimedOut,
                     format!("deploy {name} has not finished after {wait}: {why}"),
                 ));
             }
             known = now.commits;
-            tokio::time::sleep(POLL).await;
         }
     }
 }

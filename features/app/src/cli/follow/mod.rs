@@ -13,29 +13,20 @@ pub(super) use release::{Purpose, run};
 
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure};
+use regrow_client::wait::Wait;
 use serde::de::DeserializeOwned;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use steps::Steps;
 
 const POLL: Duration = Duration::from_millis(100);
-/// How long the agent may be away, as for a restart.
-const OUTAGE_MAX: Duration = Duration::from_secs(60);
 /// How long groups may take to become healthy outside a rollout. A rollout has the same limit.
 const STALL_MAX: Duration = Duration::from_secs(900);
 
 /// A `GET` that outlasts a restart of the agent.
 async fn get<T: DeserializeOwned>(client: &Client, steps: &Steps, path: &str) -> Result<T, Failure> {
-    let start = Instant::now();
-    loop {
-        match client.get(path).await {
-            Err(Failure { code: code @ (Code::Unreachable | Code::TimedOut), message }) => {
-                if start.elapsed() > OUTAGE_MAX {
-                    return Err(Failure::new(code, format!("{message}\n  the change goes on: see `regrow status`")));
-                }
-                steps.waiting_for("the agent does not answer; the change goes on");
-            }
-            response => return response,
-        }
-        tokio::time::sleep(5 * POLL).await;
-    }
+    let mut wait = Wait::without_limit().showing(|line| steps.note(line.trim_start()));
+    wait.request(async || client.get(path).await).await.map_err(|failure| match failure.code {
+        Code::Unreachable | Code::TimedOut => failure.with_hint("the change goes on: see `regrow status`"),
+        _ => failure,
+    })
 }

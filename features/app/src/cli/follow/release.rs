@@ -2,13 +2,14 @@
 
 use super::output::CommandOutput;
 use super::sandbox_hint;
-use super::{OUTAGE_MAX, POLL, STALL_MAX, Steps, get};
+use super::{POLL, STALL_MAX, Steps, get};
 use crate::cli::{choice, git};
 use crate::wire::{Amended, AppDetails, NewChange, Queued, SiteResponse};
 use regrow_app_planner::{DeployDetails, DeployError, Health, Progress, Step};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, print, print_json, say};
 use regrow_client::plan::differences;
+use regrow_client::wait::Wait;
 use regrow_model::Name;
 use regrow_model::app::{Commit, SiteRequest, Verdict};
 use regrow_model::database::InstallationStep;
@@ -18,6 +19,8 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+/// How long an agent may take to see what it has written itself.
+const OWN_WRITE_WAIT_MAX: Duration = Duration::from_secs(60);
 /// How long a new domain may take to get its certificate.
 const CERTIFICATE_WAIT_MAX: Duration = Duration::from_secs(60);
 
@@ -185,15 +188,16 @@ impl Follower<'_> {
 
     /// The agent may not have seen its own write yet.
     async fn first_details(&self) -> Result<DeployDetails, Failure> {
-        let start = Instant::now();
+        let mut wait = Wait::up_to(OWN_WRITE_WAIT_MAX).showing(|line| self.steps.note(line));
         loop {
-            match self.details().await {
-                response if start.elapsed() >= OUTAGE_MAX => return response,
-                Ok(details) if Some(details.revision) < self.queued.revision => {}
-                Err(failure) if failure.code == Code::NotFound => {}
-                response => return response,
+            let response = self.details().await;
+            let is_behind = match &response {
+                Ok(details) => Some(details.revision) < self.queued.revision,
+                Err(failure) => failure.code == Code::NotFound,
+            };
+            if !is_behind || wait.pause("the agent has not seen the release yet").await.is_err() {
+                return response;
             }
-            tokio::time::sleep(POLL).await;
         }
     }
 

@@ -95,10 +95,9 @@ impl Destination {
                     break;
                 }
                 Err(failure) if members.is_empty() => {
-                    return Err(Failure::new(
-                        failure.code,
-                        format!("{failure}\n  to found a new cluster, add --cluster NAME"),
-                    ));
+                    return Err(
+                        Failure::new(failure.code, failure).with_hint("to found a new cluster, add --cluster NAME")
+                    );
                 }
                 Err(_) => {}
             }
@@ -115,7 +114,7 @@ impl Destination {
                 Some(name) => format!("add `--cluster {name}`"),
                 None => "add `--cluster NAME`, with a new name".to_owned(),
             };
-            return Err(Failure::new(Code::Refused, format!("{why}\n  {hint}")));
+            return Err(Failure::new(Code::Refused, why).with_hint(hint));
         }
         context.routes = Routes::default();
         Ok(Destination::without_nodes(Some(context), None))

@@ -173,11 +173,10 @@ impl Add {
         let are_all_new =
             !candidates.is_empty() && candidates.iter().all(|candidate| candidate.plan.entry == Entry::New);
         if self.is_founding && !destination.is_new() && are_all_new {
-            return Err(Failure::new(
-                Code::Refused,
-                "this context has a cluster already; nothing was changed\n  \
-                 for a second cluster, add `--cluster NAME`; for more nodes in this one, run `regrow node add`",
-            ));
+            return Err(Failure::new(Code::Refused, "this context has a cluster already; nothing was changed")
+                .with_hint(
+                    "for a second cluster, add `--cluster NAME`; for more nodes in this one, run `regrow node add`",
+                ));
         }
         if !candidates.is_empty() {
             self.show_plan(&candidates, &failures, &destination)?;
@@ -219,7 +218,7 @@ impl Add {
         }
         warn_of_missing_modules(candidates, self.cluster_network(destination));
         for failure in left_out {
-            say(format!("Left out: {}", failure.message.lines().next().unwrap_or_default()));
+            say(format!("Left out: {}", failure.summary()));
         }
         Ok(())
     }
@@ -268,7 +267,9 @@ impl Add {
 
 /// A failure of the whole command, with those of single machines, so that the user sees all problems at once.
 fn with_others(mut failure: Failure, others: &[Failure]) -> Failure {
-    failure.message.extend(others.iter().map(|other| format!("\n{other}").replace('\n', "\n  ")));
+    for other in others {
+        failure = failure.with_hint(other.to_string().replace('\n', "\n  "));
+    }
     failure
 }
 

@@ -19,12 +19,8 @@ pub(super) fn dependent_nodes(destination: &Destination, named: &[&RemoteMachine
         return Err(Failure::usage("--moved: none of these machines is a node"));
     }
     if destination.client.is_none() {
-        return Err(Failure::new(
-            Code::Unreachable,
-            "a node can move only while its cluster responds; nothing was changed\n  \
-             if most members of the store have new addresses, first run `regrow store recover` on one that has kept its address\n  \
-             if all have, restore the old addresses, or use `regrow cluster restore`",
-        ));
+        return Err(Failure::new(Code::Unreachable, "a node can move only while its cluster responds; nothing was changed").with_hint("if most members of the store have new addresses, first run `regrow store recover` on one that has kept its address\n  \
+             if all have, restore the old addresses, or use `regrow cluster restore`"));
     }
     let hosts_store =
         |remote: &&RemoteMachine| destination.node_of(&remote.machine).is_some_and(|node| node.hosts_store);
@@ -54,7 +50,7 @@ pub(super) async fn refuse_copies(machines: Vec<OpenedMachine>, destination: &De
             return Ok(remote);
         }
         let why = format!("it has the keys of {}, but that node still runs at {}", node.name, node.address);
-        Err(Failure::new(Code::Refused, format!("{why}\n  if it is a copy, remove its /var/lib/regrow")))
+        Err(Failure::new(Code::Refused, why).with_hint("if it is a copy, remove its /var/lib/regrow"))
     };
     join_all(machines.into_iter().map(check)).await
 }

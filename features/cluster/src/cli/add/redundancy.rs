@@ -91,9 +91,9 @@ async fn ensure_through(node: &RemoteMachine) -> Result<RedundancyReport, Failur
 fn with_lost_members(mut failure: Failure, members: &[StoreMemberStatus], nodes: &[NodeStatus]) -> Failure {
     let is_running = |name: &Name| nodes.iter().any(|node| node.name == *name);
     for lost in members.iter().map(|member| &member.node).filter(|node| !is_running(node)) {
-        failure.message += &format!(
-            "\n  the new nodes have joined, but {lost} is away; if it is lost, run `regrow node remove {lost}`"
-        );
+        let hint =
+            format!("the new nodes have joined, but {lost} is away; if it is lost, run `regrow node remove {lost}`");
+        failure = failure.with_hint(hint);
     }
     failure
 }

@@ -64,9 +64,7 @@ pub(super) async fn all<'a>(
         match &result {
             Ok(()) => progress(candidate, "ready"),
             // The others may need minutes more.
-            Err(failure) => {
-                progress(candidate, &format!("failed: {}", failure.message.lines().next().unwrap_or_default()))
-            }
+            Err(failure) => progress(candidate, &format!("failed: {}", failure.summary())),
         }
         result
     };
@@ -103,7 +101,7 @@ impl Setup<'_> {
         match started.await {
             Ok(true) => {}
             Ok(false) => _ = self.cluster.set(candidate.remote.client()),
-            Err(failure) => progress(candidate, &failure.message),
+            Err(failure) => progress(candidate, &failure.to_string()),
         }
     }
 
@@ -121,7 +119,7 @@ impl Setup<'_> {
             (None, _) if self.destination.is_new() => self.found(candidate).await?,
             (None, _) => {
                 let hint = "a machine keeps the keys of its cluster, also after `node remove`; to found a new one, move its /var/lib/regrow and /etc/regrow away";
-                return Err(Failure::new(Code::Unreachable, format!("no node of the cluster answers\n  {hint}")));
+                return Err(Failure::new(Code::Unreachable, "no node of the cluster answers").with_hint(hint));
             }
         }
         self.destination.remember(candidate).await?;

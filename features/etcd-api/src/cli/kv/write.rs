@@ -203,12 +203,14 @@ impl Restore {
         }
         if changes.len() > limits::TXN_OPS_MAX {
             return Err(Failure::usage(format!(
-                "{} keys differ, but a transaction can restore at most {}: give a longer prefix\n  to list them, run `regrow kv \
-                                 diff --from {} {}`",
+                "{} keys differ, but a transaction can restore at most {}: give a longer prefix",
                 changes.len(),
-                limits::TXN_OPS_MAX,
-                self.revision,
-                self.key
+                limits::TXN_OPS_MAX
+            ))
+            .with_hint(format!(
+                "to list them, run `regrow kv \
+                                 diff --from {} {}`",
+                self.revision, self.key
             )));
         }
         let shown: Vec<String> = changes.iter().map(shown).collect();

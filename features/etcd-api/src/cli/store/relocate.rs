@@ -92,10 +92,7 @@ impl Move {
             moved = mover.run(&mut report) => moved,
             _ = tokio::signal::ctrl_c() => {
                 drop(bar);
-                return Err(Failure::failed(
-                    "interrupted; the old store stays in use, unless an earlier message says that the switch was made\n  \
-                                         run the same command again to continue",
-                ));
+                return Err(Failure::failed("interrupted; the old store stays in use, unless an earlier message says that the switch was made").with_hint("run the same command again to continue"));
             }
         };
         bar.clear();
@@ -141,13 +138,8 @@ impl Move {
         }
         let data = data_folder(data, false);
         let missing = |what: &str| {
-            Failure::new(
-                Code::Unreachable,
-                format!(
-                    "the agent of {} cannot host the store: {what}\n  run this command on the machine of that agent, with its --data",
-                    data.display()
-                ),
-            )
+            Failure::new(Code::Unreachable, format!("the agent of {} cannot host the store: {what}", data.display()))
+                .with_hint("run this command on the machine of that agent, with its --data")
         };
         let path = std::path::absolute(data.join(STORE_SOCKET)).map_err(|error| missing(&error.to_string()))?;
         let host =
@@ -194,9 +186,7 @@ fn refused(error: MoveError) -> Failure {
             failed(inner.clone()).code,
             format!("the store was not moved: error from the new store: {inner}"),
         ),
-        MoveError::InDoubt(_) => Failure::failed(format!(
-            "{error}\n  when the old store can be reached again, run `regrow kv get /regrow/store/moved` there: if the value has `copied`, the store was moved"
-        )),
+        MoveError::InDoubt(_) => Failure::failed(error).with_hint("when the old store can be reached again, run `regrow kv get /regrow/store/moved` there: if the value has `copied`, the store was moved"),
         error => Failure::failed(format!("the store was not moved: {error}")),
     }
 }

@@ -134,7 +134,7 @@ impl Recover {
                 Ok(()) => "the agent has not taken the request: start it, and run this again",
                 Err(_) => "the agent's log says why",
             };
-            return Err(Failure::new(Code::TimedOut, format!("the store does not answer yet\n  {hint}")));
+            return Err(Failure::new(Code::TimedOut, "the store does not answer yet").with_hint(hint));
         }
         say(
             "The store answers again, with one member.\nNext:\n  regrow node remove NODE    for each lost node\n  regrow node add MACHINE    until there are three nodes",

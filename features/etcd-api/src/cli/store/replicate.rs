@@ -107,7 +107,7 @@ impl Replicate {
             order.without.push(node.clone());
             if client.post::<Vec<StoreMember>>("/api/store/members/plan", &order).await.is_err() {
                 let hint = "run the same command again to continue, or `regrow store replicate --cancel`";
-                return Err(Failure::new(Code::Unreachable, format!("the store was not moved: {why}\n  {hint}")));
+                return Err(Failure::new(Code::Unreachable, format!("the store was not moved: {why}")).with_hint(hint));
             }
             say(format!("Leaving out {node}: {why}"));
             cancel(&client, source, &order).await?;

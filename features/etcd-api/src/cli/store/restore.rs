@@ -47,9 +47,8 @@ impl Restore {
         // One that hosts its store is refused below.
         let was_moved = is_elsewhere(&data);
         if is_in_use(&data) && (was_moved || !data.join("store/lock").exists()) {
-            let message =
-                format!("an agent uses the data folder {}: stop it first\n  nothing was changed", data.display());
-            return Err(Failure::new(Code::Refused, message));
+            let message = format!("an agent uses the data folder {}: stop it first", data.display());
+            return Err(Failure::new(Code::Refused, message).with_hint("nothing was changed"));
         }
         // It says where the store of this folder was moved to, and counts more than a store in the folder. What the folder
         // has of a store is from before the move.
@@ -76,7 +75,7 @@ impl Restore {
             Ok(prepared) => prepared,
             Err(mut failure) => {
                 if had_store && let Err(error) = std::fs::rename(&aside, &own) {
-                    failure.message.push_str(&format!("\n  the old store is in {} now: {error}", aside.display()));
+                    failure = failure.with_hint(format!("the old store is in {} now: {error}", aside.display()));
                 }
                 return Err(failure);
             }
@@ -130,11 +129,10 @@ impl Restore {
             Some(error) if self.master_key.is_some() => {
                 std::fs::remove_dir_all(folder)
                     .map_err(|error| Failure::failed(format!("cannot remove {}: {error}", folder.display())))?;
-                Err(Failure::failed(format!(
-                    "cannot open the secrets in {}: {error}\n  nothing was restored; name their master key, or leave out \
+                Err(Failure::failed(format!("cannot open the secrets in {}: {error}", self.file.display())).with_hint(
+                    "nothing was restored; name their master key, or leave out \
                      --master-key to restore them locked",
-                    self.file.display()
-                )))
+                ))
             }
             error => Ok(error),
         }
@@ -152,25 +150,20 @@ fn is_elsewhere(data: &Path) -> bool {
 fn refused(file: &Path, data: &Path, error: BackupError) -> Failure {
     let (file, data) = (file.display(), data.display());
     match error {
-        BackupError::Occupied(found) => Failure::new(
-            Code::Refused,
-            format!(
-                "{data} has a store already: {}\n  nothing was changed: name another folder with --data",
-                found.display()
-            ),
-        ),
+        BackupError::Occupied(found) => {
+            Failure::new(Code::Refused, format!("{data} has a store already: {}", found.display()))
+                .with_hint("nothing was changed: name another folder with --data")
+        }
         BackupError::Read(error) => Failure::failed(format!("cannot read {file}: {error}")),
-        BackupError::Damaged(what) => Failure::failed(format!(
-            "{file} is damaged or not a snapshot: {what}\n  nothing was restored; use another snapshot"
-        )),
-        BackupError::NoChecksum => Failure::failed(format!(
-            "{file} is not a complete snapshot: {error}\n  nothing was restored; use another snapshot, or, if this is the \
-             database of an etcd member (member/snap/db), add --skip-hash-check"
-        )),
+        BackupError::Damaged(what) => Failure::failed(format!("{file} is damaged or not a snapshot: {what}"))
+            .with_hint("nothing was restored; use another snapshot"),
+        BackupError::NoChecksum => Failure::failed(format!("{file} is not a complete snapshot: {error}")).with_hint(
+            "nothing was restored; use another snapshot, or, if this is the \
+             database of an etcd member (member/snap/db), add --skip-hash-check",
+        ),
         BackupError::Store(error) => Failure::failed(format!("cannot write the store in {data}: {error}")),
         BackupError::Write(error) => Failure::failed(format!("cannot write the store in {data}: {error}")),
-        BackupError::Differs(what) => {
-            Failure::failed(format!("the restored store differs from {file}: {what}\n  it was removed from {data}"))
-        }
+        BackupError::Differs(what) => Failure::failed(format!("the restored store differs from {file}: {what}"))
+            .with_hint(format!("it was removed from {data}")),
     }
 }

@@ -86,12 +86,12 @@ impl Snapshot {
         let saved = save(store, &self.file, part, 0o666, |written, of| progress.at(written, of, &size(written))).await;
         drop(progress);
         saved.map_err(|error| match error {
-            SnapshotError::File { .. } => Failure::failed(format!("{error}\n  nothing was written")),
+            SnapshotError::File { .. } => Failure::failed(error).with_hint("nothing was written"),
             SnapshotError::Store(error) => failed(error),
             SnapshotError::Interrupted => {
                 Failure::new(Code::Unreachable, format!("{error}; nothing was written: try again"))
             }
-            SnapshotError::Incomplete(_) => Failure::failed(format!("{error}\n  nothing was written")),
+            SnapshotError::Incomplete(_) => Failure::failed(error).with_hint("nothing was written"),
         })
     }
 }

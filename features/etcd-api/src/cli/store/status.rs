@@ -88,7 +88,7 @@ impl Status {
         // Through the etcd API of an agent, the agents seem to be the members.
         let kept = match tokio::time::timeout(ANSWER_MAX, replicate::kept(store)).await {
             Ok(Err(failure)) if failure.code == Code::Unreachable => {
-                return Err(replicate::outage(&self.store.access, data, failure.message).await);
+                return Err(replicate::outage(&self.store.access, data, failure.to_string()).await);
             }
             Ok(kept) => kept?,
             Err(_) => {

@@ -61,7 +61,7 @@ impl Sources {
         answer: Result<Vec<Host>, Failure>,
         cache: &Cache,
     ) -> Result<Vec<Host>, Failure> {
-        let Failure { code, message } = match answer {
+        let failure = match answer {
             Ok(hosts) => {
                 cache
                     .write(&hosts)
@@ -70,6 +70,7 @@ impl Sources {
             }
             Err(failure) => failure,
         };
+        let (code, message) = (failure.code, failure.to_string());
         let message = if message.contains(&source.to_string()) { message } else { format!("{source}: {message}") };
         let last = cache.read().filter(|(_, age)| !self.strict && *age <= LAST_ANSWER_AGE_MAX);
         let (hosts, age) = last.ok_or_else(|| Failure::new(code, &message))?;

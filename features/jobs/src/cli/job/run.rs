@@ -193,7 +193,7 @@ mod tests {
 
     fn parsed(words: &[&str]) -> Result<RunRequest, String> {
         let line = Line::try_parse_from(["run", "deploy"].iter().chain(words)).map_err(|error| error.to_string())?;
-        line.run.submit().map(|submit| submit.request).map_err(|failure| failure.message)
+        line.run.submit().map(|submit| submit.request).map_err(|failure| failure.to_string())
     }
 
     /// Values are passed on unchanged; arguments without a name or `=` are refused.

@@ -4,7 +4,7 @@ use crate::api::viewer::Viewer;
 use crate::api::views::app::{PATH, Tab};
 use crate::api::widgets::url;
 use axum::http::Method;
-use maud::{Markup, html};
+use maud::{Html, html};
 use regrow_app_planner::DeployDetails;
 use regrow_model::Name;
 use regrow_shell::frame::SHELLS;
@@ -143,17 +143,17 @@ impl Buttons<'_> {
     }
 
     /// A button that leads to the plan.
-    pub(in crate::api) fn link(self, verb: Verb, given: Given<'_>) -> Markup {
+    pub(in crate::api) fn link(self, verb: Verb, given: Given<'_>) -> Html {
         self.labelled(verb, verb.button().label, given)
     }
 
     /// The same with a label of its own.
-    pub(in crate::api) fn labelled(self, verb: Verb, label: &str, given: Given<'_>) -> Markup {
+    pub(in crate::api) fn labelled(self, verb: Verb, label: &str, given: Given<'_>) -> Html {
         html! { @if self.allows(verb) { a.button href=(self.url(verb, given)) { (label) "…" } } }
     }
 
     /// The same with fields to fill in.
-    pub(in crate::api) fn form(self, verb: Verb, given: Given<'_>, fields: Markup) -> Markup {
+    pub(in crate::api) fn form(self, verb: Verb, given: Given<'_>, fields: Html) -> Html {
         html! { @if self.allows(verb) {
             form action=(self.path()) {
                 input type="hidden" name="do" value=(verb.button().key);
@@ -165,7 +165,7 @@ impl Buttons<'_> {
     }
 
     /// A button without a plan, for an action that changes nothing by itself. Its page must not be shared with other viewers.
-    pub(in crate::api) fn submit(self, verb: Verb, given: Given<'_>) -> Markup {
+    pub(in crate::api) fn submit(self, verb: Verb, given: Given<'_>) -> Html {
         html! { @if self.allows(verb) {
             form action=(self.url(verb, given)) method="post" {
                 input type="hidden" name="csrf" value=(self.viewer.form_token());

@@ -180,8 +180,8 @@ fn import(request: ChangeRequest<'_>, database: &DatabaseStatus) -> Result<Chang
 
 fn restore(request: ChangeRequest<'_>, database: &DatabaseStatus) -> Result<Change, Refusal> {
     let name = database.name.as_str();
-    let at =
-        regrow_backup::cli::parse_time(request.fields.get("at").trim()).map_err(|failure| usage(failure.message))?;
+    let at = regrow_backup::cli::parse_time(request.fields.get("at").trim())
+        .map_err(|failure| usage(failure.to_string()))?;
     // The form passes the time on in whole seconds.
     let moment = at.utc();
     if at > now() {

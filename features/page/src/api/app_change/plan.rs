@@ -4,7 +4,7 @@ use super::{Buttons, Change, ChangeRequest, Order, SECRET_FIELD};
 use crate::api::basis;
 use crate::api::layout::Content;
 use crate::api::widgets::{card, clock, sentence};
-use maud::{Markup, html};
+use maud::{Html, html};
 use regrow_api::AgentError;
 use regrow_api::wire::Refusal;
 use regrow_app::wire::{ChangePlan, Diff, Revision};
@@ -43,7 +43,7 @@ pub(super) async fn page(request: ChangeRequest<'_>, mut change: Change) -> Resu
 }
 
 /// Asks the API for its plan, and pins the change to that.
-async fn details(request: ChangeRequest<'_>, change: &mut Change) -> Result<Markup, Refusal> {
+async fn details(request: ChangeRequest<'_>, change: &mut Change) -> Result<Html, Refusal> {
     let route = format!("{}/plan", request.route());
     Ok(match &change.order {
         Order::Amend(asked) => {
@@ -80,11 +80,11 @@ async fn details(request: ChangeRequest<'_>, change: &mut Change) -> Result<Mark
     })
 }
 
-fn differences(all: &[Difference]) -> Markup {
+fn differences(all: &[Difference]) -> Html {
     html! { @if !all.is_empty() { pre tabindex="0" { @for difference in all { (difference) } } } }
 }
 
-fn restore(plan: &RestorePlan) -> Markup {
+fn restore(plan: &RestorePlan) -> Html {
     html! {
         ul.facts { @for part in &plan.parts {
             li { b { (part.instance) } " gets the backup " code { (short_id(&part.backup)) } " of " (clock(part.taken_at)) ", from " (part.repository.place) }

@@ -3,8 +3,8 @@
 use super::Sources;
 use super::app::{PATH as APP_PATH, summary};
 use crate::api::layout::Content;
-use crate::api::widgets::{age, card, empty, rows_under};
-use maud::{Markup, html};
+use crate::api::widgets::{age, card, empty, is_blank, rows_under};
+use maud::{Html, html};
 use regrow_control::status::Overall;
 use regrow_model::Kind;
 use regrow_proxy::{Counts, RECENT_MINUTES};
@@ -13,14 +13,14 @@ pub(super) const PATH: &str = "/ui/apps";
 
 pub(super) fn view(from: Sources<'_>) -> Content {
     let mut list = table(from);
-    if list.0.is_empty() {
+    if is_blank(&list) {
         list = empty("None of your apps is deployed. Run `regrow deploy` in an app's folder.");
     }
     Content::new("Apps", vec![list])
 }
 
 /// The apps that the viewer may see, the failing ones first. It is empty without any.
-pub(super) fn table(Sources { viewer, snapshot, .. }: Sources<'_>) -> Markup {
+pub(super) fn table(Sources { viewer, snapshot, .. }: Sources<'_>) -> Html {
     let status = &snapshot.status;
     let visible = snapshot.apps.iter().filter(|app| viewer.require_app(app.status.name.as_str()).is_ok());
     let mut apps = Vec::from_iter(visible.map(|app| (status.health_of(app), app)));
@@ -53,7 +53,7 @@ fn sum(mut first: Counts, second: Counts) -> Counts {
     first
 }
 
-fn traffic(recent: Option<Counts>) -> Markup {
+fn traffic(recent: Option<Counts>) -> Html {
     html! {
         @match recent {
             Some(counts) => {

@@ -4,7 +4,7 @@ use super::{Sources, logs};
 use crate::api::layout::{Content, Refresh};
 use crate::api::plot::{BARS_MAX, Plot};
 use crate::api::widgets::{card, sentence, url};
-use maud::{Markup, html};
+use maud::{Html, html};
 use regrow_api::mount::not_found;
 use regrow_api::wire::Refusal;
 use regrow_control::access::Asked;
@@ -38,7 +38,7 @@ pub(super) async fn view(from: Sources<'_>, name: Name) -> Result<Content, Refus
 }
 
 /// A link to each dashboard.
-pub(super) async fn links(from: Sources<'_>) -> Result<Markup, Refusal> {
+pub(super) async fn links(from: Sources<'_>) -> Result<Html, Refusal> {
     let dashboards = all(from).await?;
     Ok(html! { @for name in dashboards.keys() { a.button href={ (PATH) (name) } { "Dashboard " (name) } } })
 }
@@ -48,7 +48,7 @@ async fn all(from: Sources<'_>) -> Result<BTreeMap<Name, Dashboard>, Refusal> {
     Ok(cluster.map(|cluster| cluster.dashboards.clone()).unwrap_or_default())
 }
 
-async fn chart_card(from: Sources<'_>, chart: &Chart, since: &str) -> Markup {
+async fn chart_card(from: Sources<'_>, chart: &Chart, since: &str) -> Html {
     let grouping =
         Grouping { by: chart.by.clone(), stats: chart.stats.clone(), sort: chart.show, limit: Some(BARS_MAX) };
     let is_over_time = chart.over_time || chart.by.is_none();

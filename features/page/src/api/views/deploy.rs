@@ -3,7 +3,7 @@
 use super::Sources;
 use crate::api::change::{self, Verb};
 use crate::api::widgets::{Tone, badge, clock, link, sentence, table};
-use maud::{Markup, html};
+use maud::{Html, html};
 use regrow_api::wire::Refusal;
 use regrow_app_planner::{Deploy, DeployDetails};
 use regrow_model::app::{Commit, Verdict};
@@ -13,7 +13,7 @@ use regrow_node::clock::now;
 use regrow_scheduler::canary::CanaryStatus;
 
 /// The buttons and the details on the page of one deploy.
-pub(super) async fn one(from: Sources<'_>, name: &Name) -> Result<(Markup, Markup), Refusal> {
+pub(super) async fn one(from: Sources<'_>, name: &Name) -> Result<(Html, Html), Refusal> {
     if !from.viewer.reads(Kind::Deploy) {
         return Ok(Default::default());
     }
@@ -35,7 +35,7 @@ pub(super) async fn one(from: Sources<'_>, name: &Name) -> Result<(Markup, Marku
     Ok((buttons, html! { (canaries(&deploy.canaries)) (releases(&deploy)) }))
 }
 
-pub(super) async fn canary_of_group(from: Sources<'_>, group: &Name) -> Result<Markup, Refusal> {
+pub(super) async fn canary_of_group(from: Sources<'_>, group: &Name) -> Result<Html, Refusal> {
     if !from.viewer.reads(Kind::Group) {
         return Ok(html! {});
     }
@@ -43,7 +43,7 @@ pub(super) async fn canary_of_group(from: Sources<'_>, group: &Name) -> Result<M
     Ok(canaries(from.pages.agent.inspect(move |it| CanaryStatus::of(it.view(), &group, now())).await?.as_slice()))
 }
 
-pub(super) fn canaries(all: &[CanaryStatus]) -> Markup {
+pub(super) fn canaries(all: &[CanaryStatus]) -> Html {
     let figures = |version: &str, it: Sample| {
         html! {
             td { (version) } td { (it.requests) } td { (it.errors) (format!(" ({:.1}%)", 100.0 * it.error_rate())) }
@@ -70,7 +70,7 @@ pub(super) fn canaries(all: &[CanaryStatus]) -> Markup {
     table("Canaries", &["Group", "State", "Version", "Requests", "Errors", "Latency"], rows)
 }
 
-fn releases(DeployDetails { status, commits, .. }: &DeployDetails) -> Markup {
+fn releases(DeployDetails { status, commits, .. }: &DeployDetails) -> Html {
     let rows = html! {
         @for Commit { info, verdict, reason, at, .. } in commits {
             @let (first, rest) = reason.split_once('\n').unwrap_or((reason, ""));

@@ -2,7 +2,7 @@
 
 use super::nodes;
 use crate::api::widgets::{Tone, age, badge, link, sentence, table};
-use maud::{Markup, html};
+use maud::{Html, html};
 use regrow_control::status::InstanceState;
 use regrow_control::status::{GroupStatus, InstanceStatus, Status};
 use regrow_model::Name;
@@ -20,7 +20,7 @@ pub(super) fn tone(instance: &InstanceStatus) -> Tone {
     }
 }
 
-pub(super) fn over_nodes(status: &Status) -> Markup {
+pub(super) fn over_nodes(status: &Status) -> Html {
     let used = status.groups.iter().flat_map(|group| &group.instances).map(|instance| &instance.node);
     let nodes: BTreeSet<&Name> = status.nodes.iter().map(|node| &node.name).chain(used).collect();
     let columns: Vec<Option<&Name>> =
@@ -63,7 +63,7 @@ pub(super) fn over_nodes(status: &Status) -> Markup {
 }
 
 /// How many are healthy, and how far a roll-out is.
-pub(super) fn summary(group: &GroupStatus) -> Markup {
+pub(super) fn summary(group: &GroupStatus) -> Html {
     html! {
         small { (group.healthy) " of " (group.size) " healthy" }
         @if let Some(problem) = &group.primary_problem { small.why { (sentence(problem)) } }
@@ -77,7 +77,7 @@ pub(super) fn summary(group: &GroupStatus) -> Markup {
 }
 
 /// Those that are not healthy come first if there are many.
-pub(super) fn instances<'a>(all: impl Iterator<Item = &'a InstanceStatus>) -> Markup {
+pub(super) fn instances<'a>(all: impl Iterator<Item = &'a InstanceStatus>) -> Html {
     let mut all: Vec<&InstanceStatus> = all.collect();
     if all.len() > ROWS_MAX {
         all.sort_by_key(|instance| tone(instance));
@@ -89,7 +89,7 @@ pub(super) fn instances<'a>(all: impl Iterator<Item = &'a InstanceStatus>) -> Ma
             @for instance in all.iter().take(ROWS_MAX) {
                 tr {
                     th { (link("instance", &instance.id)) }
-                    td { (badge(tone(instance), &instance.state)) @if let Some(role) = instance.role { " " (role.as_str()) } @if let Some(why) = &instance.reason { small.why { (sentence(why)) } } }
+                    td { (badge(tone(instance), instance.state.as_str())) @if let Some(role) = instance.role { " " (role.as_str()) } @if let Some(why) = &instance.reason { small.why { (sentence(why)) } } }
                     td { (link("node", &instance.node)) }
                     td { (instance.port) }
                     td { @if let Some(since) = instance.since { (age(since)) } }
@@ -106,7 +106,7 @@ fn is_rolling(group: &GroupStatus) -> bool {
     group.rollout.is_some() && group.refused.is_none() && !group.settled
 }
 
-fn tile(group: &GroupStatus, instance: &InstanceStatus) -> Markup {
+fn tile(group: &GroupStatus, instance: &InstanceStatus) -> Html {
     let (tone, sign) = match tone(instance) {
         Tone::Good if is_rolling(group) && instance.version == group.version => (Tone::Changing, "↑"),
         tone => (tone, tone.sign()),

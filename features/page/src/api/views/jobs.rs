@@ -6,7 +6,7 @@ use crate::api::LogSource;
 use crate::api::change::{self, Verb};
 use crate::api::layout::{Content, Refresh};
 use crate::api::widgets::{self, age, card, clock, empty, link, sentence, state, table};
-use maud::{Markup, html};
+use maud::{Html, html};
 use regrow_api::mount::not_found;
 use regrow_api::wire::Refusal;
 use regrow_control::access::{Access, Asked};
@@ -70,13 +70,13 @@ pub(super) async fn run(Sources { pages, viewer, .. }: Sources<'_>, id: RunId) -
     })
 }
 
-async fn latest(from: Sources<'_>, job: Option<Name>) -> Result<Markup, Refusal> {
+async fn latest(from: Sources<'_>, job: Option<Name>) -> Result<Html, Refusal> {
     let query = RunsQuery { job, limit: RUNS_SHOWN, ..RunsQuery::default() };
     let all = allowed::runs(&*from.pages.jobs, &from.viewer.context, query).await?;
     Ok(if all.is_empty() { empty("No runs.") } else { runs("Latest runs", &all) })
 }
 
-fn runs(title: &str, all: &[Run]) -> Markup {
+fn runs(title: &str, all: &[Run]) -> Html {
     table(
         title,
         &["Job", "State", "Run", "Submitted", "By", "Duration"],
@@ -100,7 +100,7 @@ fn runs(title: &str, all: &[Run]) -> Markup {
 }
 
 /// An empty field means the default.
-fn field(name: &str, parameter: &Parameter) -> Markup {
+fn field(name: &str, parameter: &Parameter) -> Html {
     let default = parameter.default.as_ref().map(widgets::parameter);
     let (key, required) = (format!("p.{name}"), default.is_none());
     let select = |choices: &[String]| {
@@ -126,7 +126,7 @@ fn field(name: &str, parameter: &Parameter) -> Markup {
     html! { label { (name) @if required { " (required)" } small { (about) } (input) } }
 }
 
-async fn scripts(Sources { pages, viewer, .. }: Sources<'_>) -> Result<Markup, Refusal> {
+async fn scripts(Sources { pages, viewer, .. }: Sources<'_>) -> Result<Html, Refusal> {
     let mut rows = Vec::new();
     for (path, folder) in pages.scripts.folders().await? {
         if viewer.require(crate::scripts::asked(&folder)).is_ok() {

@@ -9,7 +9,7 @@ use crate::api::widgets::{card, clock, sentence, url};
 use regrow_text::counted;
 
 use axum::http::StatusCode;
-use maud::{Markup, html};
+use maud::{Html, html};
 use regrow_api::wire::Refusal;
 use regrow_control::access::Asked;
 use regrow_logs::api;
@@ -66,7 +66,7 @@ fn figures_of_numbers() -> impl Iterator<Item = Statistic> {
     Statistic::ALL.into_iter().filter(|statistic| *statistic != Statistic::Count)
 }
 
-fn form(Sources { viewer, snapshot, .. }: Sources<'_>) -> Markup {
+fn form(Sources { viewer, snapshot, .. }: Sources<'_>) -> Html {
     let value = |field| viewer.query.get(field);
     html! { section.card.padded.fields { form action=(PATH) {
         label.query { "Query" input name="q" type="search" value=(value("q")) placeholder=r#"status>=500 path~"^/api" timeout"#; }
@@ -83,7 +83,7 @@ fn form(Sources { viewer, snapshot, .. }: Sources<'_>) -> Markup {
     } } }
 }
 
-fn result(fields: &Fields, response: &SearchResponse) -> Markup {
+fn result(fields: &Fields, response: &SearchResponse) -> Html {
     let (found, total) = (&response.found, response.found.histogram.values().sum::<u64>());
     html! {
         (missing_nodes(response))
@@ -97,16 +97,16 @@ fn result(fields: &Fields, response: &SearchResponse) -> Markup {
     }
 }
 
-pub(super) fn missing_nodes(response: &SearchResponse) -> Markup {
+pub(super) fn missing_nodes(response: &SearchResponse) -> Html {
     html! { @for (node, why) in &response.missing { p.notice.warning { "Lines of node " (node) " are missing: " (sentence(why)) } } }
 }
 
 /// The end of the caption of a chart over time.
-pub(super) fn per_step(response: &SearchResponse) -> Markup {
+pub(super) fn per_step(response: &SearchResponse) -> Html {
     html! { @if response.step_ms > 0 { ", per " (Span::secs(response.step_ms / 1000)) } }
 }
 
-fn plots(fields: &Fields, response: &SearchResponse) -> Option<Markup> {
+fn plots(fields: &Fields, response: &SearchResponse) -> Option<Html> {
     let plot = Plot { table: response.table.as_ref()?, grouping: &grouping(fields)? };
     Some(html! { div.plots {
         (card("In all", html! { (plot.caption()) }, plot.bars()))
@@ -114,7 +114,7 @@ fn plots(fields: &Fields, response: &SearchResponse) -> Option<Markup> {
     } })
 }
 
-fn histogram(fields: &Fields, SearchResponse { found, step_ms, .. }: &SearchResponse) -> Markup {
+fn histogram(fields: &Fields, SearchResponse { found, step_ms, .. }: &SearchResponse) -> Html {
     let steps = &found.histogram;
     let most = steps.values().copied().fold(1, u64::max);
     let link = |start: u64| {
@@ -139,7 +139,7 @@ fn histogram(fields: &Fields, SearchResponse { found, step_ms, .. }: &SearchResp
     } }
 }
 
-fn row(hit: &Hit, is_match: bool) -> Markup {
+fn row(hit: &Hit, is_match: bool) -> Html {
     let (shown, rest) = hit.line.split_at(hit.line.floor_char_boundary(SHOWN_BYTES_MAX));
     let page = match &hit.source {
         Source::Instance(id) => format!("/ui/instance/{id}"),

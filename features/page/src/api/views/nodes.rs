@@ -5,7 +5,7 @@ use crate::api::chart;
 use crate::api::layout::Content;
 use crate::api::widgets::{self, age, link, sentence, state};
 use crate::dashboard::Snapshot;
-use maud::{Markup, html};
+use maud::{Html, html};
 use regrow_control::status::MemberState;
 use regrow_control::status::Status;
 use regrow_model::Name;
@@ -35,7 +35,7 @@ pub(super) fn state_of<'a>(status: &'a Status, name: &Name) -> &'a str {
     }
 }
 
-pub(super) fn table(Snapshot { status, usage, .. }: &Snapshot, title: &str, names: BTreeSet<&Name>) -> Markup {
+pub(super) fn table(Snapshot { status, usage, .. }: &Snapshot, title: &str, names: BTreeSet<&Name>) -> Html {
     widgets::table(
         title,
         &["Node", "State", "Load", "Memory", "Disk", "Instances", "Address", "Age"],

@@ -5,7 +5,7 @@ use crate::api::LogSource;
 use crate::api::change::{self, Verb};
 use crate::api::layout::Content;
 use crate::api::widgets::{self, card, clock, link, sentence, url};
-use maud::{Markup, html};
+use maud::{Html, html};
 use regrow_api::OutputOf;
 use regrow_api::mount::not_found;
 use regrow_api::wire::Refusal;
@@ -74,7 +74,7 @@ pub(super) async fn view(from: Sources<'_>, object: Ref) -> Result<Content, Refu
     })
 }
 
-pub(super) fn heading(kind: &str, name: &str, buttons: Markup) -> Markup {
+pub(super) fn heading(kind: &str, name: &str, buttons: Html) -> Html {
     html! { div.heading { h1 { span.soft { (kind) " " } (name) } div.buttons { (buttons) } } }
 }
 
@@ -95,7 +95,7 @@ pub(super) async fn explanation(from: Sources<'_>, object: &Ref) -> Result<Optio
     Ok(Some(explanation))
 }
 
-pub(super) fn facts(explanation: &Explanation) -> Markup {
+pub(super) fn facts(explanation: &Explanation) -> Html {
     html! {
         p { b { (sentence(&explanation.summary)) } }
         ul.facts {
@@ -108,7 +108,7 @@ pub(super) fn facts(explanation: &Explanation) -> Markup {
 }
 
 /// Its latest events, the newest first.
-pub(super) fn steps(explanation: &Explanation, most: usize) -> Markup {
+pub(super) fn steps(explanation: &Explanation, most: usize) -> Html {
     html! {
         @for step in explanation.chain.iter().rev().take(most) {
             div.event { (clock(step.at)) div { (timeline::line(step.kind, &step.object, &step.message, step.detail.as_deref())) } }

@@ -7,7 +7,7 @@ use crate::api::layout::Content;
 use crate::api::widgets::{age, card, empty, link, state};
 use regrow_text::counted;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use regrow_agent::samples::Sample;
 use regrow_api::wire::Refusal;
 use regrow_model::Kind;
@@ -42,7 +42,7 @@ pub(super) async fn view(from: Sources<'_>) -> Result<Content, Refusal> {
     Ok(content)
 }
 
-fn charts(Sources { viewer, snapshot, .. }: Sources<'_>) -> Markup {
+fn charts(Sources { viewer, snapshot, .. }: Sources<'_>) -> Html {
     let status = &snapshot.status;
     let healthy: usize = status.groups.iter().map(|group| group.healthy).sum();
     let wanted: u32 = status.groups.iter().map(|group| group.size).sum();
@@ -58,7 +58,7 @@ fn charts(Sources { viewer, snapshot, .. }: Sources<'_>) -> Markup {
         restarts.iter_mut().nth_back(back as usize).into_iter().for_each(|bar| *bar += 1.0);
     }
     let since = html! { "last " (age(snapshot.history.first().map_or(status.at, |first| first.at))) };
-    let figure = |class: &str, title: &str, value: String, span: &Markup, chart: Markup| {
+    let figure = |class: &str, title: &str, value: String, span: &Html, chart: Html| {
         html! {
             figure class={ "card " (class) } { figcaption { (title) } p { b { (value) } small { (span) } } (chart) }
         }
@@ -76,7 +76,7 @@ fn charts(Sources { viewer, snapshot, .. }: Sources<'_>) -> Markup {
     }
 }
 
-fn machines(Sources { snapshot, .. }: Sources<'_>) -> Markup {
+fn machines(Sources { snapshot, .. }: Sources<'_>) -> Html {
     let groups = &snapshot.status.machine_groups;
     let rows = html! {
         @for group in groups {
@@ -87,7 +87,7 @@ fn machines(Sources { snapshot, .. }: Sources<'_>) -> Markup {
     html! { @if !groups.is_empty() { (card("Cloud machines", html! {}, rows)) } }
 }
 
-fn runs(Sources { viewer, snapshot, .. }: Sources<'_>) -> Markup {
+fn runs(Sources { viewer, snapshot, .. }: Sources<'_>) -> Html {
     if snapshot.runs.is_empty() || !viewer.reads(Kind::Job) {
         return html! {};
     }

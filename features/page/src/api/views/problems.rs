@@ -7,7 +7,7 @@ use regrow_text::counted;
 
 use crate::api::chart;
 use crate::dashboard::Snapshot;
-use maud::{Markup, html};
+use maud::{Html, html};
 use regrow_api::wire::Refusal;
 use regrow_app_planner::Progress;
 use regrow_control::status::{GroupStatus, InstanceState, Status};
@@ -27,7 +27,7 @@ struct Entry {
     remedy: Option<Verb>,
 }
 
-pub(super) async fn section(from: Sources<'_>) -> Result<Markup, Refusal> {
+pub(super) async fn section(from: Sources<'_>) -> Result<Html, Refusal> {
     let (all, outage) = (problems(from.snapshot), &from.snapshot.status.store_outage);
     let (first, others) = all.split_at(all.len().min(EXPLAINED_MAX));
     let mut shown = Vec::new();

@@ -4,7 +4,7 @@ use super::Sources;
 use crate::api::chart;
 use crate::api::layout::Content;
 use crate::api::widgets::{Tone, badge, empty, link, sentence, table, url};
-use maud::{Markup, html};
+use maud::{Html, html};
 use regrow_model::proxy::LOG_NAME;
 use regrow_model::{Kind, Name, Time};
 use regrow_proxy::{Counts, RECENT_MINUTES, Series, Traffic};
@@ -46,7 +46,7 @@ pub(super) async fn view(from: Sources<'_>) -> Content {
 }
 
 /// The buttons and the details on the page of one route.
-pub(super) async fn one(from: Sources<'_>, name: &Name) -> (Markup, Markup) {
+pub(super) async fn one(from: Sources<'_>, name: &Name) -> (Html, Html) {
     let Traffic { at, routes, .. } = traffic(from).await;
     let details = html! {
         (domains(from.snapshot.status.routes.iter().filter(|route| route.name == *name)))
@@ -76,7 +76,7 @@ async fn traffic(from: Sources<'_>) -> Traffic {
     }
 }
 
-fn domains<'a>(routes: impl Iterator<Item = &'a RouteStatus>) -> Markup {
+fn domains<'a>(routes: impl Iterator<Item = &'a RouteStatus>) -> Html {
     let rows = html! {
         @for route in routes {
             @for url in &route.urls {
@@ -93,7 +93,7 @@ fn domains<'a>(routes: impl Iterator<Item = &'a RouteStatus>) -> Markup {
     table("Domains", &["Route", "State", "URL", "To", "Certificate"], rows)
 }
 
-pub(super) fn state(route: &RouteStatus) -> Markup {
+pub(super) fn state(route: &RouteStatus) -> Html {
     let tone = match route.state {
         RouteState::Serving => Tone::Good,
         RouteState::Starting | RouteState::Maintenance => Tone::Warning,
@@ -106,13 +106,13 @@ fn title() -> String {
     format!("Traffic of the last {RECENT_MINUTES} minutes")
 }
 
-fn figures(series: &Series, now: Time) -> Markup {
+fn figures(series: &Series, now: Time) -> Html {
     let recent = series.recent(now);
     let percentiles = [50, 95, 99].map(|percent| recent.latencies.percentile(percent));
     html! { td { (recent.requests) } td { (recent.errors) } td { (percentiles.join(" / ")) } td { (series.active) } }
 }
 
-fn hour(series: &Series, now: Time, value: fn(Counts) -> u64) -> Markup {
+fn hour(series: &Series, now: Time, value: fn(Counts) -> u64) -> Html {
     let values: Vec<f64> = series.hour(now).map(|counts| value(counts) as f64).collect();
     html! { (chart::bars(&values, 1.0)) span.soft { "up to " (values.iter().copied().fold(0.0, f64::max)) } }
 }

@@ -3,7 +3,7 @@
 use super::Sources;
 use crate::api::layout::Content;
 use crate::api::widgets::{Tone, age, badge, empty, link, sentence, state, table};
-use maud::{Markup, html};
+use maud::{Html, html};
 use regrow_control::status::{ServiceStatus, TemplateStatus};
 use regrow_model::observed::EndpointState;
 use regrow_model::registry::Health;
@@ -18,7 +18,7 @@ pub(super) fn view(from: Sources<'_>) -> Content {
     Content::new("Services", vec![services, templates(status.templates.iter())])
 }
 
-pub(super) fn services<'a>(all: impl Iterator<Item = &'a ServiceStatus>) -> Markup {
+pub(super) fn services<'a>(all: impl Iterator<Item = &'a ServiceStatus>) -> Html {
     table(
         "Services",
         &["Service", "In rotation", "Endpoints"],
@@ -62,7 +62,7 @@ pub(super) fn services<'a>(all: impl Iterator<Item = &'a ServiceStatus>) -> Mark
     )
 }
 
-pub(super) fn templates<'a>(all: impl Iterator<Item = &'a TemplateStatus>) -> Markup {
+pub(super) fn templates<'a>(all: impl Iterator<Item = &'a TemplateStatus>) -> Html {
     table(
         "Templates",
         &["Template", "Node", "State", "Age", "Files"],
@@ -71,7 +71,7 @@ pub(super) fn templates<'a>(all: impl Iterator<Item = &'a TemplateStatus>) -> Ma
                 tr {
                     th { (link("template", &template.name)) }
                     td { @if let Some(node) = &template.node { (link("node", node)) } }
-                    td { (state(&template.state)) @if let Some(why) = &template.problem { small.why { (sentence(why)) } } }
+                    td { (state(template.state.as_str())) @if let Some(why) = &template.problem { small.why { (sentence(why)) } } }
                     td { @if let Some(since) = template.since { (age(since)) } }
                     td { code { (template.digest.as_deref().unwrap_or_default()) } }
                 }

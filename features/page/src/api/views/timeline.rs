@@ -2,11 +2,11 @@
 
 use super::Sources;
 use crate::api::layout::Content;
-use crate::api::widgets::{self, card, clock, sentence, url};
+use crate::api::widgets::{self, card, clock, is_blank, sentence, url};
 use crate::dashboard::Snapshot;
 use regrow_text::counted;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use regrow_api::wire::Refusal;
 use regrow_control::access::{Access, Asked};
 use regrow_model::event::EventKind;
@@ -35,12 +35,12 @@ pub(super) fn view(Sources { viewer, snapshot, .. }: Sources<'_>) -> Result<Cont
         }
     };
     let events =
-        if events.0.is_empty() { widgets::empty("No events.") } else { card("The newest first", html! {}, events) };
+        if is_blank(&events) { widgets::empty("No events.") } else { card("The newest first", html! {}, events) };
     Ok(Content::new("Events", vec![super::object::heading("", "Events", filter), events]))
 }
 
 /// The chains with the latest events, the one that began last first.
-pub(super) fn chains(snapshot: &Snapshot, most: usize) -> Markup {
+pub(super) fn chains(snapshot: &Snapshot, most: usize) -> Html {
     let mut by_cause: BTreeMap<&CauseId, Vec<&Event>> = BTreeMap::new();
     for (_, event) in snapshot.events.iter().rev() {
         if let Some(chain) = by_cause.get_mut(&event.cause) {
@@ -64,7 +64,7 @@ pub(super) fn chains(snapshot: &Snapshot, most: usize) -> Markup {
     }
 }
 
-pub(super) fn line(kind: EventKind, object: &Ref, message: &str, detail: Option<&str>) -> Markup {
+pub(super) fn line(kind: EventKind, object: &Ref, message: &str, detail: Option<&str>) -> Html {
     use EventKind::{
         BackupFailed, DockerFailed, Exited, Failing, MemberFailed, MemberJoined, NodeDead, PullFailed, Refused,
         RolledBack, StartFailed,
@@ -92,6 +92,6 @@ pub(super) fn line(kind: EventKind, object: &Ref, message: &str, detail: Option<
     }
 }
 
-fn row(event: &Event, more: Markup) -> Markup {
+fn row(event: &Event, more: Html) -> Html {
     html! { div.event { (clock(event.at)) div { (line(event.kind, &event.object, &event.message, event.detail.as_deref())) (more) } } }
 }

@@ -73,7 +73,7 @@ impl NameServer {
             set.add_rdata(match record {
                 Record::Address(address) => RData::from(*address),
                 Record::Alias(target) => RData::CNAME(CNAME(absolute(target)?)),
-                Record::Text(text) => RData::TXT(TXT::new(vec![text.clone()])),
+                Record::Text(text) => RData::TXT(TXT::try_from(text.clone()).map_err(ApiError::failed)?),
             });
         }
         Ok((set, zone))

@@ -48,7 +48,7 @@ impl Compose {
     pub(super) async fn run(self, target: &Target) -> Result<(), Failure> {
         let file = self.file.or_else(|| FILE_NAMES.into_iter().map(PathBuf::from).find(|path| path.exists()));
         let file = file.ok_or_else(|| {
-            Failure::usage("there is no Compose file in this folder\n  name one: regrow import compose FILE")
+            Failure::usage("there is no Compose file in this folder").with_hint("name one: regrow import compose FILE")
         })?;
         let text = regrow_text::read(&file).map_err(Failure::usage)?;
         let folder = absolute(folder_of(&file))?;
@@ -70,14 +70,13 @@ impl Compose {
         })?;
         if self.node.is_none() && translation.has_data && has_several_nodes(target).await {
             let hint = "name the one that has them, with --node NAME";
-            return Err(Failure::usage(format!(
-                "on another node, its services would start without their volumes\n  {hint}"
-            )));
+            return Err(
+                Failure::usage("on another node, its services would start without their volumes").with_hint(hint)
+            );
         }
         let written = if self.strict && translation.notes.iter().any(|note| note.severity == Severity::Lost) {
-            let message =
-                "some settings are not carried over; nothing was written\n  change them, or leave out --strict";
-            Err(Failure::new(Code::Refused, message))
+            let message = "some settings are not carried over; nothing was written";
+            Err(Failure::new(Code::Refused, message).with_hint("change them, or leave out --strict"))
         } else {
             self.output.map_or_else(|| print(&translation.spec), |path| write_new(&path, &translation.spec))?;
             Ok(())

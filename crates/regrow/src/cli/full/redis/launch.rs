@@ -51,15 +51,7 @@ pub(super) async fn launch(
         !(ours.contains(&object) && difference.verb == Verb::Create)
     });
     if let Some(other) = other {
-        return Err(Failure::new(
-            Code::Refused,
-            format!(
-                "applying the spec in {} would change more than the new group: {}\n  use the folder of the spec that the agent runs; `regrow plan {}` shows all changes, and `regrow apply` makes them",
-                folder.display(),
-                other.object,
-                folder.display()
-            ),
-        ));
+        return Err(Failure::new(Code::Refused, format!("applying the spec in {} would change more than the new group: {}", folder.display(), other.object)).with_hint(format!("use the folder of the spec that the agent runs; `regrow plan {}` shows all changes, and `regrow apply` makes them", folder.display())));
     }
     say(format!("{}:\n\n{text}", path.display()));
     if dry_run {
@@ -86,14 +78,7 @@ pub(super) async fn launch(
             return addresses(&serving).map(Some);
         }
         if began.elapsed() > START_WITHIN {
-            return Err(Failure::new(
-                Code::TimedOut,
-                format!(
-                    "only {} of {count} servers are healthy after {}; `regrow status` and `regrow logs {name}-0` show why\n  run the same command again to continue",
-                    serving.len(),
-                    humantime::format_duration(START_WITHIN)
-                ),
-            ));
+            return Err(Failure::new(Code::TimedOut, format!("only {} of {count} servers are healthy after {}; `regrow status` and `regrow logs {name}-0` show why", serving.len(), humantime::format_duration(START_WITHIN))).with_hint("run the same command again to continue"));
         }
         tokio::time::sleep(LOOK_EVERY).await;
     }
@@ -103,13 +88,7 @@ pub(super) async fn launch(
 fn there(path: &Path, text: &str) -> Result<bool, Failure> {
     match std::fs::read_to_string(path) {
         Ok(found) if found == text => Ok(true),
-        Ok(_) => Err(Failure::new(
-            Code::Refused,
-            format!(
-                "{} already exists with other content\n  choose another name with --group, or create the cluster from the servers of that file, without --launch",
-                path.display()
-            ),
-        )),
+        Ok(_) => Err(Failure::new(Code::Refused, format!("{} already exists with other content", path.display())).with_hint("choose another name with --group, or create the cluster from the servers of that file, without --launch")),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),
         Err(error) => Err(Failure::failed(format!("cannot read {}: {error}", path.display()))),
     }
@@ -124,12 +103,7 @@ fn write(path: &Path, text: &str) -> std::io::Result<()> {
 fn loopback_or_password<'a>(mut nodes: impl Iterator<Item = &'a str>, wanted: &Launch) -> Result<(), Failure> {
     let beyond = nodes.find(|node| !node.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback()));
     match (beyond, &wanted.config) {
-        (Some(address), None) => Err(Failure::new(
-            Code::Refused,
-            format!(
-                "servers on {address} need a password, because other machines can reach them; nothing was changed\n  give --config with a file on every node that the group id 65520 may read and that sets requirepass and masterauth, and the password in REGROW_REDIS_PASSWORD"
-            ),
-        )),
+        (Some(address), None) => Err(Failure::new(Code::Refused, format!("servers on {address} need a password, because other machines can reach them; nothing was changed")).with_hint("give --config with a file on every node that the group id 65520 may read and that sets requirepass and masterauth, and the password in REGROW_REDIS_PASSWORD")),
         _ => Ok(()),
     }
 }
@@ -209,7 +183,7 @@ mod tests {
     fn beyond_loopback() {
         let check = |nodes: &[&str], words: &[&str]| loopback_or_password(nodes.iter().copied(), &wanted(words));
         assert!(check(&["127.0.0.1", "::1", "127.0.0.9"], &[]).is_ok());
-        assert!(check(&["127.0.0.1", "10.0.0.1"], &[]).is_err_and(|failure| failure.message.contains("10.0.0.1")));
+        assert!(check(&["127.0.0.1", "10.0.0.1"], &[]).is_err_and(|failure| failure.to_string().contains("10.0.0.1")));
         assert!(check(&["10.0.0.1"], &["--config", "/etc/redis/auth.conf"]).is_ok());
         assert!(Wanted::try_parse_from(["create", "--group", "other"]).is_err());
     }

@@ -196,9 +196,8 @@ impl CheckedNetwork<'_> {
         if stage == Stage::AfterOpening && !for_visitors.is_empty() {
             let problems = String::from_iter(for_visitors.iter().map(|problem| format!("\n  {problem}")));
             let hint = "a rule that denies the port may come first. If visitors take another way, add --no-port-check";
-            let message =
-                format!("visitors would not reach the nodes; only the firewalls were changed{problems}\n  {hint}");
-            return Err(Failure::new(Code::Refused, message));
+            let message = format!("visitors would not reach the nodes; only the firewalls were changed{problems}");
+            return Err(Failure::new(Code::Refused, message).with_hint(hint));
         }
         for problem in for_visitors {
             say(format!("Warning: {problem}"));
@@ -212,7 +211,8 @@ impl CheckedNetwork<'_> {
             Stage::AfterOpening => "only the firewalls were changed",
         };
         let hint = "open them for the other nodes, also in your provider's firewall, and run the same command again";
-        Err(Failure::new(Code::Refused, format!("ports between the nodes are closed; {state}{problems}\n  {hint}")))
+        Err(Failure::new(Code::Refused, format!("ports between the nodes are closed; {state}{problems}"))
+            .with_hint(hint))
     }
 }
 

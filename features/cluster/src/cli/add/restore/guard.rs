@@ -41,7 +41,7 @@ pub(super) async fn check_lost(
     };
     let nodes = Vec::from_iter(running.iter().map(Name::as_str)).join(", ");
     let why = format!("the cluster of this backup still runs on {nodes}, so nothing was restored");
-    Err(Failure::new(Code::Refused, format!("{why}\n  {hint}")))
+    Err(Failure::new(Code::Refused, why).with_hint(hint))
 }
 
 async fn responding_node(context: &Context) -> Option<Name> {

@@ -4,7 +4,7 @@ use super::AppSources;
 use crate::api::app_change::Verb;
 use crate::api::layout::Content;
 use crate::api::widgets::{Tone, age, badge, card, clock, note, rows_under, sentence};
-use maud::{Markup, html};
+use maud::{Html, html};
 use regrow_api::wire::Refusal;
 use regrow_backup_planner::BackupListing;
 use regrow_database_planner::DatabaseStatus;
@@ -20,7 +20,7 @@ pub(super) async fn view(from: AppSources<'_>) -> Result<Content, Refusal> {
     Ok(Content::new("Data", vec![databases(from), backups(from, &listing)]))
 }
 
-fn databases(from @ AppSources { app, buttons, .. }: AppSources<'_>) -> Markup {
+fn databases(from @ AppSources { app, buttons, .. }: AppSources<'_>) -> Html {
     let lacks = |engine| !app.managed_databases.iter().any(|database| database.engine == engine);
     let additions = html! {
         @if lacks(Engine::Postgres) { (buttons.link(Verb::AddPostgres, &[])) }
@@ -33,7 +33,7 @@ fn databases(from @ AppSources { app, buttons, .. }: AppSources<'_>) -> Markup {
     card("Databases", additions, body)
 }
 
-fn database(AppSources { buttons, .. }: AppSources<'_>, database: &DatabaseStatus) -> Markup {
+fn database(AppSources { buttons, .. }: AppSources<'_>, database: &DatabaseStatus) -> Html {
     let report = &database.report;
     let tone = if database.primary.is_some() && !report.is_degraded() { Tone::Good } else { Tone::Bad };
     let fields = [("database", database.name.as_str())];
@@ -73,7 +73,7 @@ fn newer_versions(database: &DatabaseStatus) -> impl Iterator<Item = u32> {
     database.engine.versions().filter(is_newer)
 }
 
-fn backups(from @ AppSources { buttons, .. }: AppSources<'_>, listing: &BackupListing) -> Markup {
+fn backups(from @ AppSources { buttons, .. }: AppSources<'_>, listing: &BackupListing) -> Html {
     if listing.instances.is_empty() && listing.backups.is_empty() {
         return card(
             "Backups of folders and volumes",
@@ -102,7 +102,7 @@ fn backups(from @ AppSources { buttons, .. }: AppSources<'_>, listing: &BackupLi
     )
 }
 
-fn restore_row(restore: &Restore) -> Markup {
+fn restore_row(restore: &Restore) -> Html {
     let state = match restore.phase {
         RestorePhase::Done => badge(Tone::Good, "restored"),
         RestorePhase::Failed => badge(Tone::Bad, "failed"),
@@ -114,7 +114,7 @@ fn restore_row(restore: &Restore) -> Markup {
     } } }
 }
 
-fn backup_row(AppSources { buttons, .. }: AppSources<'_>, listed: &ListedBackup) -> Markup {
+fn backup_row(AppSources { buttons, .. }: AppSources<'_>, listed: &ListedBackup) -> Html {
     let ListedBackup { instance, repository, backup } = listed;
     html! { tr {
         th { code { (short_id(&backup.id)) } }

@@ -16,7 +16,7 @@ use crate::api::layout::Content;
 use crate::api::viewer::Viewer;
 use crate::api::widgets::{Tone, clock, sentence};
 use crate::dashboard::Snapshot;
-use maud::{Markup, html};
+use maud::{Html, html};
 use regrow_api::mount::not_found;
 use regrow_api::wire::Refusal;
 use regrow_app_planner::{DeployDetails, Progress};
@@ -106,7 +106,7 @@ pub(in crate::api) fn find<'a>(
 }
 
 /// The app's name and health, and the links to its tabs.
-pub(in crate::api) fn heading(viewer: &Viewer, status: &Status, app: &DeployDetails, current: Tab) -> Markup {
+pub(in crate::api) fn heading(viewer: &Viewer, status: &Status, app: &DeployDetails, current: Tab) -> Html {
     let name = app.status.shown_name();
     let buttons = Buttons { viewer, app };
     let is_offered = |tab: &Tab| *tab != Tab::Terminal || buttons.allows(Verb::Shell);
@@ -129,7 +129,7 @@ pub(in crate::api) fn heading(viewer: &Viewer, status: &Status, app: &DeployDeta
 }
 
 /// Says what has become of a change, on the tab to which its form has returned.
-fn release_notice(app: &DeployDetails) -> Markup {
+fn release_notice(app: &DeployDetails) -> Html {
     let tone = match app.status.state {
         Progress::Deploying => Tone::Changing,
         Progress::Failed => Tone::Bad,

@@ -4,8 +4,8 @@ use super::{AppSources, Tab, summary, traffic};
 use crate::api::app_change::Verb;
 use crate::api::layout::Content;
 use crate::api::views::{groups, timeline};
-use crate::api::widgets::{Tone, age, badge, card, clock, link, note, rows_under, sentence};
-use maud::{Markup, html};
+use crate::api::widgets::{Tone, age, badge, card, clock, is_blank, link, note, rows_under, sentence};
+use maud::{Html, html};
 use regrow_app_planner::Progress;
 use regrow_control::status::{GroupStatus, InstanceStatus, Overall};
 use regrow_model::{Kind, Ref};
@@ -20,7 +20,7 @@ pub(super) async fn view(from: AppSources<'_>) -> Content {
     Content { side: vec![facts(from), events(from)], ..Content::new("Overview", main) }
 }
 
-fn problems(AppSources { app, status, .. }: AppSources<'_>) -> Markup {
+fn problems(AppSources { app, status, .. }: AppSources<'_>) -> Html {
     let mut lines: Vec<&String> = app.status.notes.iter().collect();
     lines.extend(status.groups.iter().flat_map(|group| group.refused.iter().chain(&group.primary_problem)));
     lines.extend(status.routes.iter().flat_map(|route| &route.problems));
@@ -44,7 +44,7 @@ fn problems(AppSources { app, status, .. }: AppSources<'_>) -> Markup {
     } } }
 }
 
-fn instances(from: AppSources<'_>) -> Markup {
+fn instances(from: AppSources<'_>) -> Html {
     if from.status.groups.is_empty() {
         return card("Instances", html! {}, note("No instance runs. The releases say why."));
     }
@@ -66,7 +66,7 @@ fn shown(group: &GroupStatus) -> Vec<&InstanceStatus> {
     instances
 }
 
-fn group_row(AppSources { app, buttons, .. }: AppSources<'_>, group: &GroupStatus) -> Markup {
+fn group_row(AppSources { app, buttons, .. }: AppSources<'_>, group: &GroupStatus) -> Html {
     let name = app.prefix().short(&group.name);
     let size =
         html! { input name="size" type="number" min="0" value=(group.size) aria-label={ "Size of " (name) } required; };
@@ -79,12 +79,12 @@ fn group_row(AppSources { app, buttons, .. }: AppSources<'_>, group: &GroupStatu
     } } } }
 }
 
-fn instance_row(AppSources { viewer, snapshot, .. }: AppSources<'_>, instance: &InstanceStatus) -> Markup {
+fn instance_row(AppSources { viewer, snapshot, .. }: AppSources<'_>, instance: &InstanceStatus) -> Html {
     let usage = snapshot.usage.instance(&instance.id);
     html! { tr {
         th { @if viewer.sees_cluster() { (link("instance", &instance.id)) } @else { (instance.id) } }
         td {
-            (badge(groups::tone(instance), &instance.state))
+            (badge(groups::tone(instance), instance.state.as_str()))
             @if let Some(role) = instance.role { " " (role.as_str()) }
             @if let Some(why) = &instance.reason { small.why { (sentence(why)) } }
         }
@@ -96,7 +96,7 @@ fn instance_row(AppSources { viewer, snapshot, .. }: AppSources<'_>, instance: &
     } }
 }
 
-fn facts(AppSources { app, status, .. }: AppSources<'_>) -> Markup {
+fn facts(AppSources { app, status, .. }: AppSources<'_>) -> Html {
     let name = app.status.shown_name();
     let rows = html! {
         div.row {
@@ -114,7 +114,7 @@ fn facts(AppSources { app, status, .. }: AppSources<'_>) -> Markup {
     card("At a glance", html! {}, rows)
 }
 
-fn events(AppSources { viewer, snapshot, app, .. }: AppSources<'_>) -> Markup {
+fn events(AppSources { viewer, snapshot, app, .. }: AppSources<'_>) -> Html {
     let deploy = Ref::new(Kind::Deploy, &app.status.name);
     let is_own = |object: &Ref| {
         let group = object.instance_id().map(|id| Ref::new(Kind::Group, &id.group));
@@ -129,5 +129,5 @@ fn events(AppSources { viewer, snapshot, app, .. }: AppSources<'_>) -> Markup {
             } }
         }
     };
-    card("What happened", html! {}, if rows.0.is_empty() { note("No recent events.") } else { rows })
+    card("What happened", html! {}, if is_blank(&rows) { note("No recent events.") } else { rows })
 }

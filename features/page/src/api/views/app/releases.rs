@@ -5,7 +5,7 @@ use crate::api::app_change::Verb;
 use crate::api::layout::Content;
 use crate::api::views::deploy;
 use crate::api::widgets::{badge, card, clock, note, rows_under, sentence, url};
-use maud::{Markup, html};
+use maud::{Html, html};
 use regrow_api::mount::not_found;
 use regrow_api::wire::Refusal;
 use regrow_app_planner::Progress;
@@ -31,7 +31,7 @@ pub(super) async fn view(from: AppSources<'_>) -> Result<Content, Refusal> {
     Ok(Content::new("Releases", main))
 }
 
-fn row(AppSources { app, buttons, .. }: AppSources<'_>, commit: &Commit) -> Markup {
+fn row(AppSources { app, buttons, .. }: AppSources<'_>, commit: &Commit) -> Html {
     let Commit { info, verdict, reason, at, .. } = commit;
     let (first, rest) = reason.split_once('\n').unwrap_or((reason, ""));
     let is_running = app.release.as_ref() == Some(&info.id);
@@ -54,7 +54,7 @@ fn row(AppSources { app, buttons, .. }: AppSources<'_>, commit: &Commit) -> Mark
     } }
 }
 
-async fn build_output(AppSources { viewer, app, .. }: AppSources<'_>) -> Result<Markup, Refusal> {
+async fn build_output(AppSources { viewer, app, .. }: AppSources<'_>) -> Result<Html, Refusal> {
     let Some(digits) = viewer.query.given("build") else { return Ok(html! {}) };
     let commit = app.commits.iter().find(|commit| commit.info.id.as_str().starts_with(&digits));
     let id = &commit.ok_or_else(|| not_found(format!("the app has no release `{digits}`")))?.info.id;

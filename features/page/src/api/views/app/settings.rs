@@ -4,8 +4,8 @@ use super::{AppSources, summary};
 use crate::api::app_change::Verb;
 use crate::api::layout::Content;
 use crate::api::views::routes;
-use crate::api::widgets::{card, note, rows_under, sentence};
-use maud::{Markup, html};
+use crate::api::widgets::{card, is_blank, note, rows_under, sentence};
+use maud::{Html, html};
 use regrow_api::wire::Refusal;
 use regrow_app_planner::Deploy;
 use regrow_proxy_planner::{CertificateStatus, RouteStatus};
@@ -15,7 +15,7 @@ pub(super) async fn view(from: AppSources<'_>) -> Result<Content, Refusal> {
 }
 
 /// Only their names. The values are on a page of their own, for those who may deploy the app.
-async fn variables(AppSources { pages, app, buttons, .. }: AppSources<'_>) -> Result<Markup, Refusal> {
+async fn variables(AppSources { pages, app, buttons, .. }: AppSources<'_>) -> Result<Html, Refusal> {
     let id = app.status.name.clone();
     let variables = pages.agent.report(move |state| Deploy::of(&state.view, &id).map(Deploy::current_variables));
     let names = Vec::from_iter(variables.await?.unwrap_or_default().into_keys());
@@ -34,11 +34,11 @@ async fn variables(AppSources { pages, app, buttons, .. }: AppSources<'_>) -> Re
     Ok(card("Variables", html! { @if !names.is_empty() { (buttons.link(Verb::ShowVariables, &[])) } }, body))
 }
 
-fn domains(from @ AppSources { status, buttons, .. }: AppSources<'_>) -> Markup {
+fn domains(from @ AppSources { status, buttons, .. }: AppSources<'_>) -> Html {
     let rows = html! { @for route in &status.routes { @for url in &route.urls { (domain_row(from, route, url)) } } };
     let field = html! { label { "Domain" input name="domain" placeholder="www.example.com" autocapitalize="none" spellcheck="false" required; } };
     let body = html! {
-        @if rows.0.is_empty() { (note("The app has no domain.")) }
+        @if is_blank(&rows) { (note("The app has no domain.")) }
         @else { (rows_under(&["Domain", "State", "Certificate", ""], rows)) }
         @for problem in status.routes.iter().flat_map(|route| &route.problems) { div.row { p.notice.bad { "✕ " (sentence(problem)) } } }
         (footer(buttons.form(Verb::AddDomain, &[], field)))
@@ -46,7 +46,7 @@ fn domains(from @ AppSources { status, buttons, .. }: AppSources<'_>) -> Markup 
     card("Domains", html! {}, body)
 }
 
-fn domain_row(AppSources { app, buttons, .. }: AppSources<'_>, route: &RouteStatus, url: &str) -> Markup {
+fn domain_row(AppSources { app, buttons, .. }: AppSources<'_>, route: &RouteStatus, url: &str) -> Html {
     let host = url.split_once("://").and_then(|(_, rest)| rest.split([':', '/']).next());
     let domain = app.domains.iter().find(|domain| Some(domain.as_str()) == host);
     html! { tr {
@@ -57,7 +57,7 @@ fn domain_row(AppSources { app, buttons, .. }: AppSources<'_>, route: &RouteStat
     } }
 }
 
-fn whole_app(AppSources { app, buttons, .. }: AppSources<'_>) -> Markup {
+fn whole_app(AppSources { app, buttons, .. }: AppSources<'_>) -> Html {
     // The cluster's spec names an app from git.
     if app.status.source.is_git() || !buttons.allows(Verb::Remove) {
         return html! {};
@@ -66,6 +66,6 @@ fn whole_app(AppSources { app, buttons, .. }: AppSources<'_>) -> Markup {
     card("The app", buttons.link(Verb::Remove, &[]), footer(buttons.form(Verb::Rename, &[], field)))
 }
 
-fn footer(form: Markup) -> Markup {
-    html! { @if !form.0.is_empty() { div.padded.fields.footer { (form) } } }
+fn footer(form: Html) -> Html {
+    html! { @if !is_blank(&form) { div.padded.fields.footer { (form) } } }
 }

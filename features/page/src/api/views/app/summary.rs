@@ -2,7 +2,7 @@
 
 use crate::api::viewer::Viewer;
 use crate::api::widgets::{Tone, age, badge};
-use maud::{Markup, html};
+use maud::{Html, html};
 use regrow_app_planner::DeployDetails;
 use regrow_control::status::{Overall, Status};
 use regrow_model::app::Commit;
@@ -10,7 +10,7 @@ use regrow_model::spec::Engine;
 use regrow_model::{Kind, Name};
 use regrow_proxy_planner::RouteStatus;
 
-pub(in crate::api::views) fn health(health: Overall) -> Markup {
+pub(in crate::api::views) fn health(health: Overall) -> Html {
     match health {
         Overall::Healthy => badge(Tone::Good, "healthy"),
         Overall::Changing => badge(Tone::Changing, "changing"),
@@ -24,7 +24,7 @@ pub(in crate::api::views) fn sees_traffic(viewer: &Viewer) -> bool {
 }
 
 /// A link to the URL that `regrow open` prints.
-pub(in crate::api::views) fn site_link(status: &Status, app: &DeployDetails) -> Markup {
+pub(in crate::api::views) fn site_link(status: &Status, app: &DeployDetails) -> Html {
     let mut routes = Vec::from_iter(status.routes.iter().filter(|route| owns(app, Kind::Route, &route.name)));
     let web = app.find(Kind::Route, "web");
     routes.sort_by_key(|route: &&RouteStatus| (Some(&route.name) != web, route.redirect.is_some()));
@@ -32,7 +32,7 @@ pub(in crate::api::views) fn site_link(status: &Status, app: &DeployDetails) -> 
     html! { @if let Some(url) = url { (url_link(url)) } }
 }
 
-pub(super) fn url_link(url: &str) -> Markup {
+pub(super) fn url_link(url: &str) -> Html {
     html! {
         @if can_open(url) { a.site href=(url) target="_blank" rel="noopener noreferrer" { (url.trim_start_matches("https://")) } }
         @else { (url) }
@@ -44,7 +44,7 @@ pub(in crate::api::views) fn running_release(app: &DeployDetails) -> Option<&Com
 }
 
 /// The age of the backup that is furthest behind.
-pub(in crate::api::views) fn last_backup(status: &Status, app: &DeployDetails) -> Markup {
+pub(in crate::api::views) fn last_backup(status: &Status, app: &DeployDetails) -> Html {
     let is_own = |group: &Name| owns(app, Kind::Group, group);
     let slots = Vec::from_iter(status.data_backups.iter().filter(|slot| is_own(&slot.instance.group)));
     // The data of Valkey is among the slots.

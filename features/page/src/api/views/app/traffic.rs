@@ -5,7 +5,7 @@
 use super::{AppSources, Tab, summary};
 use crate::api::axis::{Axis, percent, short};
 use crate::api::widgets::{card, minute, note, sentence, url};
-use maud::{Markup, html};
+use maud::{Html, html};
 use regrow_model::app::{Commit, Verdict};
 use regrow_model::{Kind, Time};
 use regrow_proxy::{Counts, History, HistoryRequest, Window};
@@ -37,7 +37,7 @@ struct Charts<'a> {
     releases: Vec<&'a Commit>,
 }
 
-pub(super) async fn section(AppSources { pages, viewer, app, status, .. }: AppSources<'_>) -> Markup {
+pub(super) async fn section(AppSources { pages, viewer, app, status, .. }: AppSources<'_>) -> Html {
     let routes = Vec::from_iter(app.names(Kind::Route).cloned());
     if routes.is_empty() || !summary::sees_traffic(viewer) {
         return html! {};
@@ -61,7 +61,7 @@ pub(super) async fn section(AppSources { pages, viewer, app, status, .. }: AppSo
 }
 
 impl Charts<'_> {
-    fn render(&self) -> Markup {
+    fn render(&self) -> Html {
         let mut all = Counts::default();
         self.history.steps.iter().for_each(|counts| all += counts);
         let step = self.step_name;
@@ -84,7 +84,7 @@ impl Charts<'_> {
         }
     }
 
-    fn chart(&self, tone: &str, title: &str, total: String, figure: fn(&Counts) -> f64) -> Markup {
+    fn chart(&self, tone: &str, title: &str, total: String, figure: fn(&Counts) -> f64) -> Html {
         let figures = Vec::from_iter(self.history.steps.iter().map(figure));
         // A smaller scale would have fractions of requests.
         let axis = Axis::over(figures.iter().copied().chain([4.0]));
