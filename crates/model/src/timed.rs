@@ -5,7 +5,7 @@
 //! two seconds more still does. A record that comes from a clock ahead of ours, be it another node's or our own before it
 //! was corrected, counts as written just now ([`View::arrived`]): nothing has happened in the future.
 
-use crate::app::{DeployState, Phase};
+use crate::app::{AppState, Phase};
 use crate::key::Key;
 use crate::view::Entry;
 use crate::{Time, View, desired, observed};
@@ -121,7 +121,7 @@ impl Timed for observed::Backup {
     }
 }
 
-impl Timed for DeployState {
+impl Timed for AppState {
     fn times(&mut self, each: &mut dyn FnMut(&mut Time, Sort)) {
         self.drift.values_mut().for_each(|since| each(since, Happened));
         let Some(rollout) = &mut self.rollout else { return };
@@ -162,7 +162,7 @@ impl View {
         self.template_status.values_mut().for_each(|entry| shift(entry, by));
         self.images.values_mut().for_each(|entry| shift(entry, by));
         self.backups.values_mut().for_each(|entry| shift(entry, by));
-        self.deploy_states.values_mut().for_each(|entry| shift(entry, by));
+        self.app_states.values_mut().for_each(|entry| shift(entry, by));
         self.local.lease_ends.values_mut().chain([&mut self.local.started]).for_each(|at| *at = at.shifted(by));
         self.local.peers.by_name.values_mut().for_each(|peer| peer.since = peer.since.shifted(by));
     }
@@ -192,7 +192,7 @@ impl View {
             }
             Key::Images(node) => self.images.get_mut(node).into_iter().for_each(|entry| settle(entry, now)),
             Key::Backup(node) => self.backups.get_mut(node).into_iter().for_each(|entry| settle(entry, now)),
-            Key::Deploy(name) => self.deploy_states.get_mut(name).into_iter().for_each(|entry| settle(entry, now)),
+            Key::App(name) => self.app_states.get_mut(name).into_iter().for_each(|entry| settle(entry, now)),
             // The times of machines stay, because EC2's deadlines and bills follow the true time.
             // Nothing compares the times of other records with now. One that has such times gets a line here and above.
             _ => {}

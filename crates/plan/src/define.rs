@@ -43,7 +43,7 @@ impl Applied {
             Kind::Job => Key::DesiredJob,
             Kind::Schedule => Key::DesiredSchedule,
             Kind::Route => Key::DesiredRoute,
-            Kind::Deploy => Key::DesiredDeploy,
+            Kind::Deploy => Key::DesiredApp,
             Kind::Cluster | Kind::Node | Kind::Instance | Kind::Image | Kind::Secret | Kind::Pool | Kind::Cache => {
                 return;
             }

@@ -62,7 +62,7 @@ struct PartialRollback;
 impl Seam for PartialRollback {
     fn commit(&mut self, _: &View, mut transaction: Transaction) -> Transaction {
         let rolls_back = |change: &Change| {
-            let Change::Put(Record::Deploy(_, state)) = change else { return false };
+            let Change::Put(Record::App(_, state)) = change else { return false };
             state.rollout.as_ref().is_some_and(|rollout| rollout.phase == Phase::RollingBack)
         };
         if transaction.changes.iter().any(rolls_back) {
@@ -105,7 +105,7 @@ struct CommandsForAll;
 impl Seam for CommandsForAll {
     fn commit(&mut self, _: &View, mut transaction: Transaction) -> Transaction {
         for change in &mut transaction.changes {
-            if let Change::Put(Record::Deploy(_, state)) = change
+            if let Change::Put(Record::App(_, state)) = change
                 && let Some(rollout) = &state.rollout
                 && let Some(commit) = state.commits.iter_mut().find(|commit| commit.info.id == rollout.commit)
             {

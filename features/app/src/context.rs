@@ -159,8 +159,8 @@ impl Snapshot {
             revision: all.revision,
             format: all.format.clone(),
             cluster: all.cluster.clone(),
-            deploys: all.deploys.clone(),
-            deploy_states: all.deploy_states.clone(),
+            apps: all.apps.clone(),
+            app_states: all.app_states.clone(),
             archived_commits: all.archived_commits.clone(),
             releases: all.releases.clone(),
             owners: all.owners.clone(),
@@ -172,7 +172,7 @@ impl Snapshot {
 
     /// Whether the view has other apps, or another state of one.
     pub(super) fn is_behind(&self, view: &View) -> bool {
-        view.deploys.keys().ne(self.view.deploys.keys()) || view.deploy_states != self.view.deploy_states
+        view.apps.keys().ne(self.view.apps.keys()) || view.app_states != self.view.app_states
     }
 }
 

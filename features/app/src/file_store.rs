@@ -132,7 +132,7 @@ impl FileStore<'_> {
     async fn commit(&self, state: Option<Revision>, success: Vec<Op>) -> Result<bool, FileError> {
         let unchanged = state.map(|revision| {
             let target = CompareTarget::ModRevision(regrow_store::Revision(revision.0));
-            Compare::new(Key::Deploy(self.deploy.clone()).to_string(), CompareOp::Equal, target)
+            Compare::new(Key::App(self.deploy.clone()).to_string(), CompareOp::Equal, target)
         });
         Ok(self
             .store

@@ -4,7 +4,7 @@ use super::context::Context;
 use crate::wire::{Diff, Revision};
 use regrow_agent::agent::order;
 use regrow_api::AgentError;
-use regrow_app_planner::{Deploy, DeployDetails, DeployError, variables};
+use regrow_app_planner::{AppError, Deploy, DeployDetails, variables};
 use regrow_model::Name;
 use regrow_model::app::{App, Release};
 use regrow_node::clock::now;
@@ -18,7 +18,7 @@ impl Context {
     /// The details of the app with this name, or with this first name.
     pub(crate) async fn details(&self, name: Name) -> Result<DeployDetails, AgentError> {
         let found = self.agent.report(move |snapshot| {
-            App::named(&snapshot.view, &name).map(|app| Deploy(app).details(now())).ok_or(DeployError::NotFound(name))
+            App::named(&snapshot.view, &name).map(|app| Deploy(app).details(now())).ok_or(AppError::NotFound(name))
         });
         found.await?.map_err(refusal)
     }
@@ -39,12 +39,12 @@ impl Context {
     pub async fn inspect<T: Send + 'static>(
         &self,
         name: Name,
-        look: impl FnOnce(Deploy<'_>) -> Result<T, DeployError> + Send + 'static,
+        look: impl FnOnce(Deploy<'_>) -> Result<T, AppError> + Send + 'static,
     ) -> Result<T, AgentError> {
         self.agent.dry_run(move |snapshot| Deploy::of(&snapshot.view, &name).and_then(look)).await?.map_err(refusal)
     }
 }
 
-pub(crate) fn refusal(error: DeployError) -> AgentError {
+pub(crate) fn refusal(error: AppError) -> AgentError {
     order(&error.into())
 }

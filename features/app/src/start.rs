@@ -79,10 +79,10 @@ async fn supervise((context, git): (Arc<Context>, Arc<dyn GitSource>), mut ticke
     while let Ok(snapshot) = context.snapshot().await {
         snapshots.send_replace(snapshot.clone());
         let Snapshot { view, leads, .. } = &*snapshot;
-        for (removed, _) in running.extract_if(.., |name, _| !view.deploys.contains_key(name)) {
+        for (removed, _) in running.extract_if(.., |name, _| !view.apps.contains_key(name)) {
             git.forget(&removed);
         }
-        for (name, wanted) in &view.deploys {
+        for (name, wanted) in &view.apps {
             if running.get(name).is_some_and(|known| known.settings == wanted.cause && known.leads == *leads) {
                 continue;
             }

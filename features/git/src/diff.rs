@@ -5,7 +5,7 @@ use crate::client::GitError;
 use regrow_agent::agent::order;
 use regrow_api::AgentError;
 use regrow_app::wire::{Diff, Revision};
-use regrow_app_planner::{Deploy, DeployError};
+use regrow_app_planner::{AppError, Deploy};
 use regrow_model::Name;
 use regrow_model::app::{ReleaseId as CommitId, is_ref_name};
 use regrow_node::clock::now;
@@ -21,7 +21,7 @@ pub(crate) async fn of_revision(
     let view = &git.apps.snapshot().await?.view;
     let deploy = Deploy::of(view, &name).map_err(|error| order(&error.into()))?;
     if !deploy.wanted.source.is_git() {
-        return Err(order(&DeployError::FromFolder(name).into()));
+        return Err(order(&AppError::FromFolder(name).into()));
     }
     // A build runs the commit's programs, which a reader must not be able to ask for.
     if deploy.wanted.builds_commits() {

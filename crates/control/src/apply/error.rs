@@ -1,7 +1,7 @@
 //! Why an order is refused.
 
 use crate::workers::TagsError;
-use regrow_app_planner::DeployError;
+use regrow_app_planner::AppError;
 use regrow_backup_planner::BackupError;
 use regrow_ec2_planner::machines;
 use regrow_ec2_planner::pool::PoolError;
@@ -35,7 +35,7 @@ pub enum OrderError {
     Unprotected(#[from] super::DroppedProtections),
     /// A deploy refuses it.
     #[error(transparent)]
-    Deploy(#[from] DeployError),
+    Deploy(#[from] AppError),
     /// It does not fit the databases of apps.
     #[error(transparent)]
     Database(#[from] regrow_database_planner::DatabaseError),
@@ -131,11 +131,11 @@ impl OrderError {
                 | OrderError::Tags(TagsError::Node(NodeError::NoNode { .. }))
                 | OrderError::Data(DataError::NotFound(_))
                 | OrderError::Deploy(
-                    DeployError::NotFound(_)
-                        | DeployError::NoCommit { .. }
-                        | DeployError::NoGroup { .. }
-                        | DeployError::NoDomain { .. }
-                        | DeployError::Group(GroupError::NoGroup { .. })
+                    AppError::NotFound(_)
+                        | AppError::NoCommit { .. }
+                        | AppError::NoGroup { .. }
+                        | AppError::NoDomain { .. }
+                        | AppError::Group(GroupError::NoGroup { .. })
                 )
                 | OrderError::Backup(
                     BackupError::NotFound(_) | BackupError::NoSuchNode(_) | BackupError::NoData | BackupError::NoBackup

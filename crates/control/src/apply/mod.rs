@@ -40,7 +40,7 @@ use regrow_scheduler::{data, network, secret};
 /// other spec does not name would be removed, and that is everything. The same goes for the spec of an app.
 pub fn same_cluster(view: &View, resolved: &Resolved) -> Result<(), OrderError> {
     if let Some(app) = &resolved.spec.app {
-        return Err(app::DeployError::AppApplied(app.clone()).into());
+        return Err(app::AppError::AppApplied(app.clone()).into());
     }
     let wanted = &resolved.spec.cluster;
     match &view.cluster {
@@ -68,7 +68,7 @@ pub fn check(view: &View, resolved: &Resolved) -> Result<(), OrderError> {
 pub(crate) fn fits_format(view: &View, recorded: &Recorded) -> Result<(), UnfinishedUpgrade> {
     let is_unknown = |user: &Option<String>| user.as_deref() == Some(UNPRIVILEGED_USER) && format::has_old_agent(view);
     let must_wait = |change: &Change| match change {
-        Change::Delete(Key::DesiredDeploy(_)) => true,
+        Change::Delete(Key::DesiredApp(_)) => true,
         Change::Put(Record::DesiredGroup(_, group)) => {
             is_unknown(&group.spec.user) || group.spec.public.is_some() && format::has_old_agent(view)
         }

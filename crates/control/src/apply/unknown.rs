@@ -47,7 +47,7 @@ fn known_part(view: &View, key: &Key) -> Option<(Ref, Record)> {
         Key::DesiredRoute(name) => of!(Route, DesiredRoute, routes, name),
         Key::DesiredJob(name) => of!(Job, DesiredJob, jobs, name),
         Key::DesiredSchedule(name) => of!(Schedule, DesiredSchedule, schedules, name),
-        Key::DesiredDeploy(name) => of!(Deploy, DesiredDeploy, deploys, name),
+        Key::DesiredApp(name) => of!(Deploy, DesiredApp, apps, name),
         _ => return None,
     })
 }

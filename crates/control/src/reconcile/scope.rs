@@ -86,7 +86,7 @@ impl Scope {
             | Key::Tunnel(node) => Scope::Node(node.clone()),
             Key::Template(..) | Key::Proxy(_) => Scope::Topic(Topic::Pools),
             Key::Registration(..) | Key::RegisteredNode(_) => Scope::Topic(Topic::Registry),
-            Key::DesiredDeploy(_) | Key::Deploy(_) | Key::Release(..) | Key::Commit(..) => Scope::Topic(Topic::Deploys),
+            Key::DesiredApp(_) | Key::App(_) | Key::Release(..) | Key::Commit(..) => Scope::Topic(Topic::Deploys),
             Key::DesiredSchedule(_)
             | Key::StoreMembers
             | Key::StoreMember(_)

@@ -383,7 +383,7 @@ pub(super) fn is_whole(group: &GroupStatus) -> bool {
 }
 
 fn overall(view: &View, groups: &[GroupStatus], templates: &[TemplateStatus]) -> Overall {
-    if view.cluster.is_none() && view.deploys.is_empty() {
+    if view.cluster.is_none() && view.apps.is_empty() {
         return Overall::Empty;
     }
     let is_refused = |(name, group): (&Name, &Entry<desired::Group>)| {

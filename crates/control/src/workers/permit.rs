@@ -117,7 +117,7 @@ impl<'a> Rights<'a> {
                 node == worker
                     && (view.templates.contains_key(name) || view.revision_of(&record.key()) != Revision::ZERO)
             }
-            Record::Checkout(deploy, node, _) => node == worker && view.deploys.contains_key(deploy),
+            Record::Checkout(deploy, node, _) => node == worker && view.apps.contains_key(deploy),
             Record::Instance(id, new) => {
                 let life = (new.incarnation, new.version);
                 let goes_on = view

@@ -81,7 +81,7 @@ pub(super) fn reshaped_by(view: &View, key: &Key) -> Vec<Topic> {
         // A lookup may be waiting for a service that is hidden from DNS.
         Key::DesiredService(name) if !is_in_dns(view, &name.into()) => vec![Topic::Cluster],
         Key::RegisteredNode(node) => vec![Topic::Host(Id::derived(node.as_str().to_ascii_lowercase()))],
-        Key::DesiredDeploy(name) | Key::Deploy(name) | Key::Release(name, _) => {
+        Key::DesiredApp(name) | Key::App(name) | Key::Release(name, _) => {
             let objects = App::of(view, name).into_iter().flat_map(App::objects);
             let users = objects.filter_map(|object| match object.kind {
                 Kind::Group => Some(Topic::Group(object.name.clone())),

@@ -81,7 +81,7 @@ impl Topic {
             }
             Key::RegisteredNode(node) => vec![Topic::Host(node.clone())],
             Key::DesiredRoute(_) | Key::Certificate(_) | Key::ProxyKeys => vec![Topic::Routes],
-            Key::DesiredDeploy(name) | Key::Deploy(name) | Key::Release(name, _) => vec![Topic::Deploy(name.clone())],
+            Key::DesiredApp(name) | Key::App(name) | Key::Release(name, _) => vec![Topic::Deploy(name.clone())],
             Key::Secret(name) => vec![Topic::Secret(name.clone())],
             _ => Vec::new(),
         };
@@ -154,7 +154,7 @@ impl Topic {
             }
             Topic::Wave(template) => keys.extend(reports.filter(|(name, _)| name == template).map(report)),
             Topic::Deploy(name) => {
-                keys.extend([Key::DesiredDeploy(name.clone()), Key::Deploy(name.clone())]);
+                keys.extend([Key::DesiredApp(name.clone()), Key::App(name.clone())]);
                 keys.extend(
                     view.releases.get(name).into_iter().flatten().map(|(id, _)| Key::Release(name.clone(), *id)),
                 );

@@ -1,7 +1,7 @@
 //! Apps. [`App`] reads the records of one together.
 //!
 //! A [`Commit`] becomes a [`Release`]: the objects of its spec, each with the [`Tree`] of files that it runs in.
-//! [`DeployState`] says which release runs and which one is rolled out. A node's [`Checkout`] lists the trees that it has.
+//! [`AppState`] says which release runs and which one is rolled out. A node's [`Checkout`] lists the trees that it has.
 
 mod build;
 mod commit;
@@ -32,6 +32,6 @@ pub use release::{Release, ReleaseObject, UsedFiles};
 pub use secret_files::CopyFiles;
 pub use settings::{AppSettings, KeptNames, SandboxChoice, SettingsChange, Variables, secret_of};
 pub use start_checks::{SiteRequest, StartChecks};
-pub use state::{Checkout, Current, DeployState, FileSearch, Phase, Rollout};
+pub use state::{AppState, Checkout, Current, FileSearch, Phase, Rollout};
 pub use tree::{BuiltImage, CommitFile, CommitFiles, Encryption, LAUNCHER, Tree, TreeEntry, join};
 pub use wanted::WantedApp;

@@ -22,14 +22,14 @@ impl Owners {
     /// The app whose objects depend on a record.
     pub(crate) fn concerned_by_put(record: &Record) -> Option<Name> {
         match record {
-            Record::DesiredDeploy(app, _) | Record::Deploy(app, _) | Record::Release(app, ..) => Some(app.clone()),
+            Record::DesiredApp(app, _) | Record::App(app, _) | Record::Release(app, ..) => Some(app.clone()),
             _ => None,
         }
     }
 
     pub(crate) fn concerned_by_delete(key: &Key) -> Option<&Name> {
         match key {
-            Key::DesiredDeploy(app) | Key::Deploy(app) | Key::Release(app, _) => Some(app),
+            Key::DesiredApp(app) | Key::App(app) | Key::Release(app, _) => Some(app),
             _ => None,
         }
     }

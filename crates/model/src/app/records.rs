@@ -1,6 +1,6 @@
 //! The records of an app, and the objects and files that belong to it.
 
-use super::{BuiltImage, Checkout, DeployState, Phase, Prefix, Release, ReleaseId, ReleaseObject, Rollout};
+use super::{AppState, BuiltImage, Checkout, Phase, Prefix, Release, ReleaseId, ReleaseObject, Rollout};
 use crate::app::WantedApp;
 use crate::spec::Spec;
 use crate::{Digest, InstanceId, Kind, Name, Ref, Time, View, desired};
@@ -20,7 +20,7 @@ pub struct App<'a> {
     /// Its settings.
     pub wanted: &'a WantedApp,
     /// Its history, and the progress of its rollout.
-    pub state: &'a DeployState,
+    pub state: &'a AppState,
 }
 
 /// The name of the app that an object belongs to.
@@ -33,14 +33,14 @@ pub fn stays(view: &View, spec: &Spec, name: &Name) -> bool {
     let has_previews = |parent: &Name| spec.deploy.get(parent).is_some_and(|parent| parent.previews.is_some());
     let is_implied =
         |deploy: &WantedApp| !deploy.source.is_git() || deploy.preview_of.as_ref().is_some_and(has_previews);
-    spec.deploy.contains_key(name) || view.deploys.get(name).is_some_and(|deploy| is_implied(deploy))
+    spec.deploy.contains_key(name) || view.apps.get(name).is_some_and(|deploy| is_implied(deploy))
 }
 
 impl<'a> App<'a> {
     /// The app whose records have this name.
     pub fn of(view: &'a View, name: &Name) -> Option<App<'a>> {
-        let (name, wanted) = view.deploys.get_key_value(name)?;
-        Some(App { view, name, wanted, state: view.deploy_states.get(name)? })
+        let (name, wanted) = view.apps.get_key_value(name)?;
+        Some(App { view, name, wanted, state: view.app_states.get(name)? })
     }
 
     /// The app that an object belongs to.
@@ -78,7 +78,7 @@ impl<'a> App<'a> {
 
     /// All apps of a view.
     pub fn all(view: &'a View) -> impl Iterator<Item = App<'a>> {
-        view.deploys.keys().filter_map(|name| App::of(view, name))
+        view.apps.keys().filter_map(|name| App::of(view, name))
     }
 
     /// The releases that the store keeps.

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The state of a deploy: `/regrow/observed/deploy/<name>`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct DeployState {
+pub struct AppState {
     /// The branch's newest commit at the last fetch.
     pub head: Option<ReleaseId>,
     /// Each once, in the order in which they are applied. With the older ones, which are each an
@@ -140,7 +140,7 @@ pub struct Checkout {
     pub errors: BTreeMap<Digest, String>,
     /// The first files that were changed or removed there.
     pub edited: BTreeSet<String>,
-    /// The last [`DeployState::restores`] that the node has carried out.
+    /// The last [`AppState::restores`] that the node has carried out.
     pub restores: u64,
     /// The node's last search for files that the app has written.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -156,7 +156,7 @@ pub struct FileSearch {
     pub paths: BTreeSet<String>,
 }
 
-impl DeployState {
+impl AppState {
     /// A commit of the history.
     pub fn commit(&self, id: &ReleaseId) -> Option<&Commit> {
         self.commits.iter().find(|commit| commit.info.id == *id)

@@ -21,7 +21,7 @@ const UPLOAD_TIMEOUT: Span = Span::secs(900);
 pub struct WantedApp {
     /// For an app from git, its entry in the cluster's spec.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    spec: Option<Box<spec::Deploy>>,
+    spec: Option<Box<spec::GitApp>>,
     /// Where its releases come from.
     #[serde(default, skip_serializing_if = "Source::is_git")]
     pub source: Source,
@@ -62,7 +62,7 @@ impl WantedApp {
     }
 
     /// An app that follows a repository.
-    pub fn of_git(spec: spec::Deploy, root: &str, folder: &str, cause: CauseId) -> WantedApp {
+    pub fn of_git(spec: spec::GitApp, root: &str, folder: &str, cause: CauseId) -> WantedApp {
         let base = WantedApp::of_folder(folder, cause);
         WantedApp { spec: Some(Box::new(spec)), source: Source::Git, root: root.to_owned(), ..base }
     }
@@ -76,7 +76,7 @@ impl WantedApp {
     }
 
     /// Its repository and the rules for its commits. `None`: it comes from a folder.
-    pub fn git(&self) -> Option<&spec::Deploy> {
+    pub fn git(&self) -> Option<&spec::GitApp> {
         self.spec.as_deref().filter(|_| self.source.is_git())
     }
 
@@ -114,7 +114,7 @@ impl WantedApp {
 
     /// The folder of its spec among its files, empty for the top one, and the spec's file if it has only one.
     pub fn spec_location(&self) -> (String, Option<&str>) {
-        self.git().map_or((String::new(), Some(UPLOADED_SPEC)), spec::Deploy::spec_location)
+        self.git().map_or((String::new(), Some(UPLOADED_SPEC)), spec::GitApp::spec_location)
     }
 
     /// How long a release must stay healthy before it counts as deployed.

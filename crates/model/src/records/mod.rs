@@ -19,7 +19,7 @@ pub use indexes::{Endpoints, HasNode, InstanceTable};
 pub use unknown::Unknown;
 
 use crate::app::WantedApp;
-use crate::app::{ArchivedCommit, Checkout, DeployState, Owners, Release};
+use crate::app::{AppState, ArchivedCommit, Checkout, Owners, Release};
 use crate::backup::{BackupCatalog, BackupStop, ClusterBackups, RecoveryKey, Restore};
 use crate::condition::Condition;
 use crate::database::DatabaseRecord;
@@ -102,8 +102,8 @@ records! {
     DesiredSchedule(name: Name) = "desired/schedule", Box<desired::Schedule>,
         schedules: BTreeMap<Name, Entry<desired::Schedule>>;
     /// An app with its source. The keys of apps have the word `deploy`, which agents of the previous release read during an upgrade.
-    DesiredDeploy(name: Name) = "desired/deploy", Box<WantedApp>,
-        deploys: BTreeMap<Name, Entry<WantedApp>>;
+    DesiredApp(name: Name) = "desired/deploy", Box<WantedApp>,
+        apps: BTreeMap<Name, Entry<WantedApp>>;
     /// What a node is asked for.
     DesiredNode(name: Name) = "desired/node", desired::Node,
         node_goals: BTreeMap<Name, Entry<desired::Node>>;
@@ -170,7 +170,7 @@ records! {
     /// Images of containers on a node.
     Images(node: Name) = "observed/images", observed::Images, images: BTreeMap<Name, Entry<observed::Images>>;
     /// The history of an app, and how far it is.
-    Deploy(name: Name) = "observed/deploy", Box<DeployState>, deploy_states: BTreeMap<Name, Entry<DeployState>>;
+    App(name: Name) = "observed/deploy", Box<AppState>, app_states: BTreeMap<Name, Entry<AppState>>;
     /// An older commit, by deploy and the digest of its id.
     Commit(deploy: Name, id: Digest) = "observed/commit", Box<ArchivedCommit>,
         archived_commits: BTreeMap<Name, BTreeMap<Digest, Entry<ArchivedCommit>>>;

@@ -91,7 +91,7 @@ impl Key {
                 | Key::DesiredRoute(_)
                 | Key::DesiredJob(_)
                 | Key::DesiredSchedule(_)
-                | Key::DesiredDeploy(_)
+                | Key::DesiredApp(_)
         )
     }
 }
@@ -121,7 +121,7 @@ impl View {
                 Key::DesiredTemplate(name) => is_unread && is(Kind::Template, name),
                 Key::DesiredRoute(name) => is(Kind::Route, name),
                 Key::DesiredJob(name) => is(Kind::Job, name),
-                Key::DesiredDeploy(name) | Key::Deploy(name) | Key::Release(name, _) | Key::Commit(name, _) => {
+                Key::DesiredApp(name) | Key::App(name) | Key::Release(name, _) | Key::Commit(name, _) => {
                     is(Kind::Deploy, name)
                 }
                 Key::Pool(name) => is(Kind::Pool, name),

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "Deploy")]
-pub struct Deploy {
+pub struct GitApp {
     /// The repository: `https://…`, `ssh://…`, `git@host:team/shop.git`, or a path on the nodes.
     pub git: String,
     /// Default `main`.
@@ -180,7 +180,7 @@ pub enum Forge {
     Forgejo,
 }
 
-impl Deploy {
+impl GitApp {
     /// The spec's folder in the repository, empty for the top one, and its file if `path` names one.
     pub fn spec_location(&self) -> (String, Option<&str>) {
         let mut parts: Vec<&str> = self.path.split('/').filter(|part| !matches!(*part, "" | ".")).collect();

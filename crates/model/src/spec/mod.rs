@@ -60,7 +60,7 @@ pub use check::{Check, CheckKind};
 pub use container::{ByteSize, ContainerSettings, Device, is_host_name};
 pub use dashboard::{Chart, Dashboard, Statistic};
 pub use database::{Database, Engine, POSTGIS_VERSION, UnsupportedValue};
-pub use deploy::{Deploy, DriftPolicy, Forge, ForgeStatus, Previews, Signers, is_spec_file};
+pub use deploy::{DriftPolicy, Forge, ForgeStatus, GitApp, Previews, Signers, is_spec_file};
 pub use extra_port::ExtraPort;
 pub use firewall::Firewall;
 pub use governor::{Budget, BudgetScope, Freeze, Governor};
@@ -178,7 +178,7 @@ pub struct Spec {
     pub schedules: BTreeMap<Name, Schedule>,
     /// Specs that come from git repositories.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub deploy: BTreeMap<Name, Deploy>,
+    pub deploy: BTreeMap<Name, GitApp>,
     /// The bounds on everything that changes the world.
     #[serde(default)]
     pub governor: Governor,

@@ -57,7 +57,7 @@ pub fn is_unused(view: &View, resource: &Resource) -> bool {
         ResourceKind::Network => group.spec.joined_networks().contains(&resource.name),
     };
     // Without a spec, as in a store that is not restored yet, everything would seem unused.
-    (view.cluster.is_some() || !view.deploys.is_empty())
+    (view.cluster.is_some() || !view.apps.is_empty())
         && !versions(view).any(names)
         && resource.group.as_ref().is_none_or(|group| !view.groups.contains_key(group))
 }

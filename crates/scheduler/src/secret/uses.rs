@@ -41,7 +41,7 @@ pub fn users(view: &View) -> BTreeMap<Name, BTreeSet<Ref>> {
         add(object, names);
     }
     view.cluster.iter().for_each(|cluster| add(Ref::new(Kind::Cluster, &cluster.name), named_in(&**cluster)));
-    view.deploys.iter().for_each(|(name, deploy)| add(Ref::new(Kind::Deploy, name), named_in(&*deploy.value)));
+    view.apps.iter().for_each(|(name, deploy)| add(Ref::new(Kind::Deploy, name), named_in(&*deploy.value)));
     all
 }
 

@@ -5,7 +5,7 @@ use super::super::tree::At;
 use super::{access, field};
 use regrow_model::app::{GitUrl, is_ref_name};
 use regrow_model::spec::quoted::quoted;
-use regrow_model::spec::{Deploy, Spec, is_loopback_url};
+use regrow_model::spec::{GitApp, Spec, is_loopback_url};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -24,7 +24,7 @@ pub(super) fn check(spec: &Spec, at: &At<'_>, wrong: &mut Wrongs) {
     }
 }
 
-fn repository(deploy: &Deploy, at: &At<'_>, wrong: &mut Wrongs) {
+fn repository(deploy: &GitApp, at: &At<'_>, wrong: &mut Wrongs) {
     match GitUrl::parse(&deploy.git) {
         // The error points to the deploy's name, because the address may have a password in it.
         Err(why) => wrong.key(at, format!("`git` {why}"), "for example `https://git.example/team/shop.git`"),
@@ -56,7 +56,7 @@ fn repository(deploy: &Deploy, at: &At<'_>, wrong: &mut Wrongs) {
     }
 }
 
-fn app(deploy: &Deploy, at: &At<'_>, wrong: &mut Wrongs) {
+fn app(deploy: &GitApp, at: &At<'_>, wrong: &mut Wrongs) {
     if !deploy.domain.is_empty() && deploy.copy.is_none() && !deploy.build {
         wrong.key(
             &at.get("domain"),
@@ -70,7 +70,7 @@ fn app(deploy: &Deploy, at: &At<'_>, wrong: &mut Wrongs) {
     }
 }
 
-fn times(deploy: &Deploy, at: &At<'_>, wrong: &mut Wrongs) {
+fn times(deploy: &GitApp, at: &At<'_>, wrong: &mut Wrongs) {
     for (key, span) in
         [("interval", deploy.interval), ("timeout", deploy.timeout), ("revert_after", deploy.revert_after)]
     {
@@ -84,8 +84,8 @@ fn times(deploy: &Deploy, at: &At<'_>, wrong: &mut Wrongs) {
     }
 }
 
-fn files(deploy: &Deploy, at: &At<'_>, wrong: &mut Wrongs) {
-    let Deploy { token, ssh_key, age_key, webhook, folder, ca, known_hosts, .. } = deploy;
+fn files(deploy: &GitApp, at: &At<'_>, wrong: &mut Wrongs) {
+    let GitApp { token, ssh_key, age_key, webhook, folder, ca, known_hosts, .. } = deploy;
     for (key, secret) in [("token", token), ("ssh_key", ssh_key), ("age_key", age_key), ("webhook", webhook)] {
         secret.iter().for_each(|secret| access::secret(secret, &at.get(key), wrong));
     }
@@ -98,7 +98,7 @@ fn files(deploy: &Deploy, at: &At<'_>, wrong: &mut Wrongs) {
     }
 }
 
-fn status(deploy: &Deploy, at: &At<'_>, wrong: &mut Wrongs) {
+fn status(deploy: &GitApp, at: &At<'_>, wrong: &mut Wrongs) {
     let Some(status) = &deploy.status else { return };
     match (&status.token, &deploy.token) {
         (Some(token), _) => access::secret(token, &at.get("token"), wrong),
@@ -116,7 +116,7 @@ fn status(deploy: &Deploy, at: &At<'_>, wrong: &mut Wrongs) {
     }
 }
 
-fn encrypted(deploy: &Deploy, origin: &str, at: &At<'_>, wrong: &mut Wrongs) {
+fn encrypted(deploy: &GitApp, origin: &str, at: &At<'_>, wrong: &mut Wrongs) {
     if origin.starts_with("http://") && !is_loopback_url(origin) && !deploy.insecure {
         let message = "with http://, others on the network can read tokens and change what runs";
         wrong.value(at, message, "use https:// or ssh, or accept that with `insecure: true`");

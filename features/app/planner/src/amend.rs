@@ -3,7 +3,7 @@
 use super::deploy::Deploy;
 use super::error::ReleaseError;
 use super::{domains, variables};
-use crate::DeployError;
+use crate::AppError;
 use regrow_database_planner as database;
 use regrow_model::app::{Release, SettingsChange};
 use regrow_model::limits::RELEASE_BYTES_MAX;
@@ -26,16 +26,16 @@ impl<'a> Deploy<'a> {
         domains::check_removal(current, &change.removed_domains)?;
         domains::remove(&mut release, &change.removed_domains);
         domains::add(&mut release)?;
-        database::attach(*self, &mut release).map_err(DeployError::from)?;
+        database::attach(*self, &mut release).map_err(AppError::from)?;
         if !change.keeps_variable {
-            database::check_used(&release, &current.settings.databases).map_err(DeployError::from)?;
+            database::check_used(&release, &current.settings.databases).map_err(AppError::from)?;
         }
         check_size(&release)?;
         Ok(release)
     }
 
     /// Refuses a change that would not do what it says. `amended` is its result.
-    pub fn check_amendment(self, change: &SettingsChange, amended: &Release) -> Result<(), DeployError> {
+    pub fn check_amendment(self, change: &SettingsChange, amended: &Release) -> Result<(), AppError> {
         let settings = self.settings();
         let known = self.current_variables();
         let groups = amended.own_groups().count();
@@ -48,15 +48,15 @@ impl<'a> Deploy<'a> {
                 }
             };
             if is_from_spec && groups > 0 {
-                return Err(DeployError::VariableInSpec(name.clone()));
+                return Err(AppError::VariableInSpec(name.clone()));
             }
         }
         if let Some(wildcard) = change.added_domains.iter().find(|domain| domain.is_wildcard()) {
-            return Err(DeployError::Wildcard(wildcard.clone()));
+            return Err(AppError::Wildcard(wildcard.clone()));
         }
         let mut removed = change.removed_domains.iter().filter(|domain| !settings.domains.contains(domain));
         match removed.find(|domain| !domains::is_served(self.current(), domain)) {
-            Some(domain) => Err(DeployError::NoDomain { app: self.shown_name().clone(), domain: domain.clone() }),
+            Some(domain) => Err(AppError::NoDomain { app: self.shown_name().clone(), domain: domain.clone() }),
             None => Ok(()),
         }
     }

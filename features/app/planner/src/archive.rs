@@ -4,7 +4,7 @@
 //! history in the state, the hundredth release would write ten times as much as the first.
 
 use super::deploy::Deploy;
-use regrow_model::app::{ArchivedCommit, Commit, DeployState};
+use regrow_model::app::{AppState, ArchivedCommit, Commit};
 use regrow_model::key::{Change, Record};
 use regrow_model::{Digest, Key};
 use std::collections::BTreeMap;
@@ -21,8 +21,8 @@ impl<'a> Deploy<'a> {
     }
 
     /// The state with all commits of the history.
-    pub(super) fn whole_state(self) -> DeployState {
-        DeployState { commits: self.history().cloned().collect(), ..self.state.clone() }
+    pub(super) fn whole_state(self) -> AppState {
+        AppState { commits: self.history().cloned().collect(), ..self.state.clone() }
     }
 
     pub(super) fn archived(self) -> impl Iterator<Item = (Digest, &'a ArchivedCommit)> {
@@ -31,7 +31,7 @@ impl<'a> Deploy<'a> {
 }
 
 /// Takes the older commits out of a whole state, and returns the changes of their records.
-pub(super) fn split_off(deploy: Deploy<'_>, state: &mut DeployState) -> Vec<Change> {
+pub(super) fn split_off(deploy: Deploy<'_>, state: &mut AppState) -> Vec<Change> {
     let count = settled_count(state);
     let mut stored: BTreeMap<Digest, &ArchivedCommit> = deploy.archived().collect();
     let mut changes = Vec::new();
@@ -50,7 +50,7 @@ pub(super) fn split_off(deploy: Deploy<'_>, state: &mut DeployState) -> Vec<Chan
 }
 
 /// The number of commits before the first one that is recent or still in use.
-fn settled_count(state: &DeployState) -> usize {
+fn settled_count(state: &AppState) -> usize {
     let named = [
         state.head.as_ref(),
         state.current.as_ref().map(|current| &current.commit),

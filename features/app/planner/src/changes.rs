@@ -4,7 +4,7 @@
 use super::deploy::Deploy;
 use super::error::ReleaseError;
 use regrow_database_planner as database;
-use regrow_model::app::{App, Current, DeployState, Release, Source, UsedFiles, owner};
+use regrow_model::app::{App, AppState, Current, Release, Source, UsedFiles, owner};
 use regrow_model::key::{Change, Record};
 use regrow_model::{CauseId, Name, Ref, Time, View, desired, observed};
 use regrow_plan::{Applied, Difference, Verb};
@@ -33,7 +33,7 @@ impl Deploy<'_> {
     /// The same for a rollback.
     pub fn preview_return(self, target: &Current, now: Time) -> Result<Vec<Difference>, ReleaseError> {
         let release = self.restored(self.release(target.release).ok_or(ReleaseError::Gone)?);
-        let state = DeployState { back: Some(target.clone()), ..self.state.clone() };
+        let state = AppState { back: Some(target.clone()), ..self.state.clone() };
         let deploy = Deploy(App { state: &state, ..*self });
         deploy.check(&release)?;
         Ok(deploy.differences(&release, now))

@@ -1,6 +1,6 @@
 //! An app together with the rules of its releases. The other files of this module add the methods.
 
-use crate::DeployError;
+use crate::AppError;
 use regrow_model::app::App;
 use regrow_model::{Name, View};
 use std::ops::Deref;
@@ -11,8 +11,8 @@ pub struct Deploy<'a>(pub App<'a>);
 
 impl<'a> Deploy<'a> {
     /// Errors: `NotFound`.
-    pub fn of(view: &'a View, name: &Name) -> Result<Deploy<'a>, DeployError> {
-        App::of(view, name).map(Deploy).ok_or_else(|| DeployError::NotFound(name.clone()))
+    pub fn of(view: &'a View, name: &Name) -> Result<Deploy<'a>, AppError> {
+        App::of(view, name).map(Deploy).ok_or_else(|| AppError::NotFound(name.clone()))
     }
 
     /// Those of all apps.

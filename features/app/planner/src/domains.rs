@@ -1,7 +1,7 @@
 //! The domains that commands add to an app's main site, and remove.
 
 use super::deploy::Deploy;
-use crate::DeployError;
+use crate::AppError;
 use regrow_model::app::{App, Release, ReleaseObject};
 use regrow_model::spec::{Group, Route, Update};
 use regrow_model::{Definition, Domain, Kind, Name, Ref};
@@ -23,7 +23,7 @@ pub(super) fn can_run_twice(group: &Group) -> bool {
 /// Gives the domains of a release's settings to all routes of its main site.
 ///
 /// Errors: `NoWebGroup`.
-pub fn add(release: &mut Release) -> Result<(), DeployError> {
+pub fn add(release: &mut Release) -> Result<(), AppError> {
     let mut missing = release.settings.domains.clone();
     missing.retain(|domain| !is_served(release, domain));
     if missing.is_empty() {
@@ -74,11 +74,11 @@ pub fn add_default(deploy: Deploy<'_>, release: &mut Release) {
 }
 
 /// Refuses to remove a route that [`add`] would not bring back as it is.
-pub(super) fn check_removal(release: &Release, domains: &[Domain]) -> Result<(), DeployError> {
+pub(super) fn check_removal(release: &Release, domains: &[Domain]) -> Result<(), AppError> {
     for (name, route) in release.routes().filter(|(_, route)| !route.domain.is_empty() && route.redirect.is_none()) {
         let plain = plain_route(release, route.domain.clone(), route.service.clone());
         if *route != plain && route.domain.iter().all(|domain| domains.contains(domain)) {
-            return Err(DeployError::LastDomain(name.clone()));
+            return Err(AppError::LastDomain(name.clone()));
         }
     }
     Ok(())
@@ -110,12 +110,12 @@ fn plain_route(release: &Release, domain: Vec<Domain>, service: Option<Name>) ->
     route
 }
 
-fn create_route(release: &mut Release, domains: Vec<Domain>) -> Result<(), DeployError> {
+fn create_route(release: &mut Release, domains: Vec<Domain>) -> Result<(), AppError> {
     let is_alone = release.own_groups().count() == 1;
     let web = release.own_groups().find(|(name, _)| is_alone || is_web(name));
     let web = web.filter(|(name, _)| !release.objects.contains_key(&Ref::new(Kind::Route, name)));
     let Some((name, service)) = web.and_then(|(name, group)| Some((name.clone(), group.service.clone()?))) else {
-        return Err(DeployError::NoWebGroup(domains[0].clone()));
+        return Err(AppError::NoWebGroup(domains[0].clone()));
     };
     let route = plain_route(release, domains, Some(service));
     let released = ReleaseObject { definition: Definition::Route(Box::new(route)), files: None };

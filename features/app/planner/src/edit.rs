@@ -2,7 +2,7 @@
 
 use super::archive;
 use super::deploy::Deploy;
-use regrow_model::app::{Commit, DeployState, Phase, Release, ReleaseId, Verdict};
+use regrow_model::app::{AppState, Commit, Phase, Release, ReleaseId, Verdict};
 use regrow_model::event::{Draft, EventKind};
 use regrow_model::key::{Change, Record};
 use regrow_model::limits::{COMMITS_KEPT, RELEASES_KEPT};
@@ -16,7 +16,7 @@ const REASON_BYTES_MAX: usize = 1_500;
 pub(super) struct Edit<'a> {
     pub(super) deploy: Deploy<'a>,
     /// The next state, with all commits of the history.
-    pub(super) state: DeployState,
+    pub(super) state: AppState,
     pub(super) recorded: Recorded,
     pub(super) cause: CauseId,
     pub(super) now: Time,
@@ -108,7 +108,7 @@ impl<'a> Edit<'a> {
             .map(|(node, _)| Key::Checkout(name.clone(), node.clone()));
         recorded.changes.extend(unused.chain(gone).map(Change::Delete));
         recorded.changes.extend(archive::split_off(deploy, &mut state));
-        recorded.changes.push(Change::Put(Record::Deploy(name.clone(), Box::new(state))));
+        recorded.changes.push(Change::Put(Record::App(name.clone(), Box::new(state))));
         recorded
     }
 
@@ -124,7 +124,7 @@ impl<'a> Edit<'a> {
     }
 }
 
-fn releases_in_use(state: &DeployState) -> BTreeSet<Digest> {
+fn releases_in_use(state: &AppState) -> BTreeSet<Digest> {
     let mut all: BTreeSet<Digest> = state.commits.iter().filter_map(|commit| commit.release).collect();
     all.extend(state.current.iter().chain(&state.back).map(|current| current.release));
     if let Some(rollout) = &state.rollout {
@@ -144,7 +144,7 @@ pub(super) fn shortened(text: &str) -> String {
 }
 
 /// Forgets the oldest releases and commits. A kept release keeps the newest of its commits.
-fn trim(state: &mut DeployState) {
+fn trim(state: &mut AppState) {
     let mut releases = BTreeSet::new();
     let mut needed: BTreeSet<ReleaseId> =
         state.current.iter().chain(&state.back).map(|kept| kept.commit.clone()).collect();

@@ -11,7 +11,7 @@ use regrow_scheduler::secret::SecretError;
 /// Why a request is refused. It is the caller's fault, and nothing was changed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[expect(missing_docs, reason = "the messages say what the variants and their fields are")]
-pub enum DeployError {
+pub enum AppError {
     #[error("there is no deploy `{0}`: `regrow deploy ls` lists them")]
     NotFound(Name),
     #[error("`{digits}` does not name one commit of deploy {deploy}: `regrow deploy ls {deploy}` lists them")]
@@ -56,7 +56,7 @@ pub enum DeployError {
     )]
     NotShared { app: Name, group: Name },
     #[error("{0}\n  nothing was changed; `--force` removes the app anyway")]
-    StillNeeded(Box<DeployError>),
+    StillNeeded(Box<AppError>),
     #[error("the secret `{secret}` belongs to deploy/{deploy}; choose another name for this app or copy")]
     ForeignSecret { secret: Name, deploy: Name },
     #[error(transparent)]
@@ -152,7 +152,7 @@ pub enum ReleaseError {
     #[error(transparent)]
     Network(#[from] NetworkError),
     #[error(transparent)]
-    Deploy(#[from] DeployError),
+    Deploy(#[from] AppError),
 }
 
 /// An error of a task as the history keeps it. The first line stands alone.

@@ -2,8 +2,8 @@
 
 use super::deploy::Deploy;
 use super::edit::Edit;
-use crate::DeployError;
-use regrow_model::app::{Commit, CommitInfo, Current, DeployState, ReleaseId, Verdict};
+use crate::AppError;
+use regrow_model::app::{AppState, Commit, CommitInfo, Current, ReleaseId, Verdict};
 use regrow_model::limits::COMMITS_QUEUED_MAX;
 
 /// Fewest digits that name a commit, as in git.
@@ -19,12 +19,12 @@ pub struct Fetched {
 }
 
 /// The commit whose release the leader should build now.
-pub fn next_to_build(state: &DeployState) -> Option<&ReleaseId> {
+pub fn next_to_build(state: &AppState) -> Option<&ReleaseId> {
     let is_free = state.rollout.is_none() && state.back.is_none() && state.paused.is_none();
     queued(state).next().filter(|_| is_free)
 }
 
-pub(super) fn queued(state: &DeployState) -> impl DoubleEndedIterator<Item = &ReleaseId> {
+pub(super) fn queued(state: &AppState) -> impl DoubleEndedIterator<Item = &ReleaseId> {
     state.commits.iter().filter(|commit| commit.verdict == Verdict::Queued).map(|commit| &commit.info.id)
 }
 
@@ -33,7 +33,7 @@ pub(super) fn queued(state: &DeployState) -> impl DoubleEndedIterator<Item = &Re
 pub(super) fn add(edit: &mut Edit<'_>, fetched: &Fetched) {
     let Some((head, earlier)) = fetched.commits.split_last() else { return };
     let is_first = edit.state.head.replace(head.id.clone()).is_none();
-    let is_bad = |state: &DeployState, id| state.commit(id).is_some_and(|known| known.verdict.is_bad());
+    let is_bad = |state: &AppState, id| state.commit(id).is_some_and(|known| known.verdict.is_bad());
     for info in earlier {
         if !is_bad(&edit.state, &info.id) && (fetched.continues || edit.state.commit(&info.id).is_none()) {
             queue(edit, info);
@@ -81,20 +81,20 @@ impl<'a> Deploy<'a> {
     /// The one commit of the history whose id begins with `digits`.
     ///
     /// Errors: `NoCommit`.
-    pub fn find(self, digits: &str) -> Result<&'a Commit, DeployError> {
+    pub fn find(self, digits: &str) -> Result<&'a Commit, AppError> {
         let lower = digits.to_ascii_lowercase();
         let mut found = self.history().filter(|commit| commit.info.id.as_str().starts_with(&lower));
         match (found.next(), found.next()) {
             (Some(commit), None) if digits.len() >= DIGITS_MIN => Ok(commit),
-            _ => Err(DeployError::NoCommit { deploy: self.name.clone(), digits: digits.to_owned() }),
+            _ => Err(AppError::NoCommit { deploy: self.name.clone(), digits: digits.to_owned() }),
         }
     }
 
     /// Where `regrow rollback` leads. Without `digits`: the last healthy commit before the one that runs.
     ///
     /// Errors: `NoCommit`, `NoEarlierCommit`, `NotKept`.
-    pub fn back_to(self, digits: Option<&str>) -> Result<Current, DeployError> {
-        let none = || DeployError::NoEarlierCommit(self.name.clone());
+    pub fn back_to(self, digits: Option<&str>) -> Result<Current, AppError> {
+        let none = || AppError::NoEarlierCommit(self.name.clone());
         let commit = match (digits, &self.state.current) {
             (Some(digits), _) => self.find(digits)?,
             (None, None) => return Err(none()),
@@ -110,7 +110,7 @@ impl<'a> Deploy<'a> {
         };
         let id = commit.info.id.clone();
         let release =
-            commit.release.ok_or_else(|| DeployError::NotKept { commit: id.clone(), verdict: commit.verdict })?;
+            commit.release.ok_or_else(|| AppError::NotKept { commit: id.clone(), verdict: commit.verdict })?;
         Ok(Current { commit: id, release })
     }
 }

@@ -1,7 +1,7 @@
 //! The settings of an app's next release: those of the current one, with the change that its commit brings.
 
 use super::deploy::Deploy;
-use crate::DeployError;
+use crate::AppError;
 use regrow_database_planner as database;
 use regrow_model::app::{
     App, AppSettings, KeptNames, Privilege, Privileges, SandboxChoice, SettingsChange, Variables, WantedApp, owner,
@@ -71,7 +71,7 @@ impl Deploy<'_> {
     /// The inputs of the next release. It needs the whole view.
     ///
     /// Errors: `Upgrade`, `Database`.
-    pub fn inputs(self, change: Option<&SettingsChange>) -> Result<ReleaseInputs, DeployError> {
+    pub fn inputs(self, change: Option<&SettingsChange>) -> Result<ReleaseInputs, AppError> {
         format::require_current(self.view)?;
         // The only root agent can be down for a moment.
         let has_used_root = self.current().has_sandbox() || !self.current().settings.databases.is_empty();

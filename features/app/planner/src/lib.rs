@@ -47,7 +47,7 @@ mod written;
 
 pub use amend::{check_size, groups_without};
 pub use deploy::Deploy;
-pub use error::{DeployError, Reason, ReleaseError};
+pub use error::{AppError, Reason, ReleaseError};
 pub use health::Health;
 pub use history::{Fetched, next_to_build};
 pub use inputs::{ReleaseInputs, rootless_user};
@@ -62,7 +62,7 @@ pub use step::Step;
 pub use upload::{Upload, UploadSettings};
 
 use edit::Edit;
-use regrow_model::app::DeployState;
+use regrow_model::app::AppState;
 use regrow_model::{CauseId, Digest, Plan, Time, View};
 
 /// The next step of each deploy: records only.
@@ -87,9 +87,9 @@ pub fn plan(view: &View, now: Time) -> Plan {
 
 /// Whether [`plan`] follows instances, templates and proxies, as a rollout does. Drift waits for the end of a pause.
 pub fn is_watching(view: &View) -> bool {
-    let is_active = |state: &DeployState| {
+    let is_active = |state: &AppState| {
         let awaits_resume = view.pause.is_some() && !state.drift.is_empty();
         state.rollout.is_some() || state.back.is_some() || awaits_resume
     };
-    view.deploy_states.values().any(|state| is_active(state))
+    view.app_states.values().any(|state| is_active(state))
 }

@@ -1,7 +1,7 @@
 //! Protects the other apps of a cluster from a deploy: their calls to it, their secrets and their data.
 
 use super::deploy::Deploy;
-use crate::DeployError;
+use crate::AppError;
 use regrow_model::app::{Release, secret_of};
 use regrow_model::key::{Change, Record};
 use regrow_model::limits::VARIABLES_BYTES_MAX;
@@ -14,25 +14,25 @@ use std::collections::BTreeSet;
 
 impl Deploy<'_> {
     /// Refuses a copy whose prefix leads to the secrets of another stage, as `--as shop` does beside the app `shop`.
-    pub(super) fn check_secrets_of_copy(self, release: &Release) -> Result<(), DeployError> {
+    pub(super) fn check_secrets_of_copy(self, release: &Release) -> Result<(), AppError> {
         let Some(stage) = self.wanted.stage() else { return Ok(()) };
         let named_in_full = self.wanted.environment_secrets().collect();
         self.check_secrets(&(&secrets_of(release) - &named_in_full), stage)
     }
 
     /// Refuses a release that names the value of another app's variable.
-    pub(super) fn check_variables(self, release: &Release) -> Result<(), DeployError> {
+    pub(super) fn check_variables(self, release: &Release) -> Result<(), AppError> {
         for secret in secrets_of(release) {
             let owner = self.view.secrets.get(&secret).and_then(|stored| stored.app.clone());
             if let Some(deploy) = owner.filter(|owner| owner != self.name) {
-                return Err(DeployError::ForeignSecret { secret, deploy });
+                return Err(AppError::ForeignSecret { secret, deploy });
             }
         }
         Ok(())
     }
 
     /// Refuses variables with which Linux would start no program. Source: execve(2), "Limits on size of arguments".
-    pub(super) fn check_size_of_variables(self, release: &Release) -> Result<(), DeployError> {
+    pub(super) fn check_size_of_variables(self, release: &Release) -> Result<(), AppError> {
         let stored_bytes = |name: &Name| {
             let sealed = self.view.secrets.get(name).and_then(|stored| stored.versions.values().next_back());
             sealed.map_or(0, |value| value.sealed.len() / 4 * 3)
@@ -41,31 +41,28 @@ impl Deploy<'_> {
             |release: &Release| release.variables().values().filter_map(secret_of).map(stored_bytes).sum::<usize>();
         // A release that makes them smaller is always welcome.
         let is_too_large = bytes(release) > VARIABLES_BYTES_MAX.max(bytes(self.current()));
-        if is_too_large { Err(DeployError::LargeVariables) } else { Ok(()) }
+        if is_too_large { Err(AppError::LargeVariables) } else { Ok(()) }
     }
 
     /// Refuses a new volume whose full name another app has derived too: `api-data` of the app `shop`, and `data` of the
     /// app `shop-api`.
-    pub(super) fn check_volumes(self, release: &Release) -> Result<(), DeployError> {
+    pub(super) fn check_volumes(self, release: &Release) -> Result<(), AppError> {
         for volume in &self.local_volumes(release) - &self.local_volumes(self.current()) {
             let mut others = Deploy::all(self.view).filter(|other| other.name != self.name);
             if let Some(other) = others.find(|other| other.local_volumes(other.applied()).contains(volume)) {
-                return Err(DeployError::ForeignVolume {
-                    volume: volume.to_owned(),
-                    other: other.shown_name().clone(),
-                });
+                return Err(AppError::ForeignVolume { volume: volume.to_owned(), other: other.shown_name().clone() });
             }
         }
         Ok(())
     }
 
     /// Refuses a new user of a sandbox whose id another app has, or gets back by a rollback.
-    pub(super) fn check_user_ids(self, release: &Release) -> Result<(), DeployError> {
+    pub(super) fn check_user_ids(self, release: &Release) -> Result<(), AppError> {
         for id in &user_ids(release) - &user_ids(self.current()) {
             let mut others = Deploy::all(self.view).filter(|other| other.name != self.name);
             let has_id = |other: &Deploy<'_>| other.releases().any(|(_, release)| user_ids(release).contains(&id));
             if let Some(other) = others.find(has_id) {
-                return Err(DeployError::ForeignUserId { id, other: other.shown_name().clone() });
+                return Err(AppError::ForeignUserId { id, other: other.shown_name().clone() });
             }
         }
         Ok(())
@@ -79,7 +76,7 @@ impl Deploy<'_> {
     }
 
     /// Refuses the removal of an object that others call. `next`: the objects that stay.
-    pub(super) fn check_callers(self, next: &Release) -> Result<(), DeployError> {
+    pub(super) fn check_callers(self, next: &Release) -> Result<(), AppError> {
         let removed: BTreeSet<&Ref> =
             self.current().objects.keys().filter(|object| next.get(object).is_none()).collect();
         if removed.is_empty() {
@@ -93,7 +90,7 @@ impl Deploy<'_> {
         });
         for (caller, links) in groups.chain(jobs).chain(routes).filter(|(caller, _)| !self.owns(caller)) {
             if let Some(callee) = links.iter().map(callee).find(|callee| removed.contains(callee)) {
-                return Err(DeployError::Called { caller, callee });
+                return Err(AppError::Called { caller, callee });
             }
         }
         Ok(())
@@ -132,7 +129,7 @@ impl Deploy<'_> {
     }
 
     /// A secret that the current release uses already is shared on purpose.
-    fn check_secrets(self, secrets: &BTreeSet<Name>, stage: &str) -> Result<(), DeployError> {
+    fn check_secrets(self, secrets: &BTreeSet<Name>, stage: &str) -> Result<(), AppError> {
         for secret in secrets - &secrets_of(self.current()) {
             let has_derived = |other: &Deploy<'_>| {
                 secret.as_str().starts_with(&format!("{}-", other.name))
@@ -141,7 +138,7 @@ impl Deploy<'_> {
             let mut others =
                 Deploy::all(self.view).filter(|other| other.name != self.name && other.wanted.stage() != Some(stage));
             if let Some(other) = others.find(has_derived) {
-                return Err(DeployError::ForeignSecret { secret, deploy: other.name.clone() });
+                return Err(AppError::ForeignSecret { secret, deploy: other.name.clone() });
             }
         }
         Ok(())

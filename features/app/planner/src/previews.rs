@@ -54,7 +54,7 @@ pub(super) fn follow(edit: &mut Edit<'_>, heads: &BTreeMap<String, ReleaseId>) {
             None => edit.add(settings::remove_with_objects(preview, &edit.cause)),
         }
     }
-    let mut taken = BTreeSet::from_iter(parent.view.deploys.keys().cloned());
+    let mut taken = BTreeSet::from_iter(parent.view.apps.keys().cloned());
     let mut left_out = 0;
     for branch in new.keys() {
         let free = names(branch).into_iter().find_map(|copy| {
@@ -67,8 +67,8 @@ pub(super) fn follow(edit: &mut Edit<'_>, heads: &BTreeMap<String, ReleaseId>) {
         };
         let wanted = record(edit, settings_of(git, branch, &copy), &copy);
         edit.event(EventKind::DeployAsked, &format!("the branch {branch} gets the preview deploy/{name}"));
-        edit.recorded.changes.push(Change::Put(Record::DesiredDeploy(name.clone(), Box::new(wanted))));
-        edit.recorded.changes.push(Change::Put(Record::Deploy(name.clone(), Box::default())));
+        edit.recorded.changes.push(Change::Put(Record::DesiredApp(name.clone(), Box::new(wanted))));
+        edit.recorded.changes.push(Change::Put(Record::App(name.clone(), Box::default())));
         taken.insert(name);
         count += 1;
     }
@@ -76,7 +76,7 @@ pub(super) fn follow(edit: &mut Edit<'_>, heads: &BTreeMap<String, ReleaseId>) {
 }
 
 /// Passes on the parent's new settings, and the news of a push.
-fn update(edit: &mut Edit<'_>, of_parent: &spec::Deploy, preview: Deploy<'_>, head: &ReleaseId) {
+fn update(edit: &mut Edit<'_>, of_parent: &spec::GitApp, preview: Deploy<'_>, head: &ReleaseId) {
     let App { name, wanted, state, .. } = *preview;
     let Some((old, copy)) = wanted.git().zip(wanted.copy()) else { return };
     let new = settings_of(of_parent, &old.branch, copy);
@@ -85,14 +85,14 @@ fn update(edit: &mut Edit<'_>, of_parent: &spec::Deploy, preview: Deploy<'_>, he
         edit.add(settings::changed(own, &new));
         let mut record = record(edit, new, copy);
         record.folder.clone_from(&wanted.folder);
-        edit.recorded.changes.push(Change::Put(Record::DesiredDeploy(name.clone(), Box::new(record))));
+        edit.recorded.changes.push(Change::Put(Record::DesiredApp(name.clone(), Box::new(record))));
     } else if state.head.as_ref() != Some(head) && state.fetches_done >= state.fetches_asked {
         own.state.fetches_asked += 1;
         edit.add(own.finish());
     }
 }
 
-fn record(edit: &Edit<'_>, settings: spec::Deploy, copy: &Name) -> WantedApp {
+fn record(edit: &Edit<'_>, settings: spec::GitApp, copy: &Name) -> WantedApp {
     let parent = edit.deploy.wanted;
     let folder = format!("{}/{copy}", parent.previews_folder());
     let mut preview = WantedApp::of_git(settings, &parent.root, &folder, edit.cause.clone());
@@ -100,9 +100,9 @@ fn record(edit: &Edit<'_>, settings: spec::Deploy, copy: &Name) -> WantedApp {
     preview
 }
 
-fn settings_of(parent: &spec::Deploy, branch: &str, copy: &Name) -> spec::Deploy {
+fn settings_of(parent: &spec::GitApp, branch: &str, copy: &Name) -> spec::GitApp {
     let zone = parent.previews.as_ref().and_then(|previews| previews.domain.as_ref());
-    spec::Deploy {
+    spec::GitApp {
         branch: branch.to_owned(),
         tag: None,
         previews: None,

@@ -6,7 +6,7 @@ use super::error::Reason;
 use super::history::{self, Fetched, next_to_build};
 use super::sites::{self, SiteResult};
 use super::{nodes, previews, rollout, upload, written};
-use crate::DeployError;
+use crate::AppError;
 use regrow_model::app::{App, Checkout, Release, ReleaseId, SiteRequest, Source, Verdict};
 use regrow_model::event::EventKind;
 use regrow_model::key::{Change, Record};
@@ -83,18 +83,18 @@ pub enum Request {
 
 impl Request {
     /// The transaction that carries it out.
-    pub fn work_out(&self, view: &View, name: &Name, cause: &CauseId, now: Time) -> Result<Recorded, DeployError> {
+    pub fn work_out(&self, view: &View, name: &Name, cause: &CauseId, now: Time) -> Result<Recorded, AppError> {
         let deploy = Deploy::of(view, name)?;
         let mut edit = Edit::new(deploy, cause.clone(), now);
         let state = deploy.state;
         match self {
             Request::Remove => {
                 let removal = upload::remove(deploy, cause)?;
-                deploy.check_callers(&Release::default()).map_err(|call| DeployError::StillNeeded(Box::new(call)))?;
+                deploy.check_callers(&Release::default()).map_err(|call| AppError::StillNeeded(Box::new(call)))?;
                 return Ok(removal);
             }
             Request::ForceRemove => return upload::remove(deploy, cause),
-            Request::Sync if !deploy.wanted.source.is_git() => return Err(DeployError::FromFolder(name.clone())),
+            Request::Sync if !deploy.wanted.source.is_git() => return Err(AppError::FromFolder(name.clone())),
             Request::Sync => edit.state.fetches_asked += 1,
             Request::Pause(why) => pause(&mut edit, why),
             Request::Resume => resume(&mut edit)?,
@@ -141,9 +141,9 @@ fn pause(edit: &mut Edit<'_>, why: &str) {
     edit.event(EventKind::Paused, &format!("paused: {why}"));
 }
 
-fn resume(edit: &mut Edit<'_>) -> Result<(), DeployError> {
+fn resume(edit: &mut Edit<'_>) -> Result<(), AppError> {
     let App { name, state, .. } = *edit.deploy;
-    edit.state.paused.take().ok_or_else(|| DeployError::NotPaused(name.clone()))?;
+    edit.state.paused.take().ok_or_else(|| AppError::NotPaused(name.clone()))?;
     if !edit.deploy.wanted.source.is_git() {
         edit.event(EventKind::Resumed, "takes releases again");
         return Ok(());
@@ -161,12 +161,12 @@ fn resume(edit: &mut Edit<'_>) -> Result<(), DeployError> {
 }
 
 /// Refuses to roll back to a release that lacks some of today's data.
-fn check_data(deploy: Deploy<'_>, digits: Option<&str>, now: Time) -> Result<(), DeployError> {
+fn check_data(deploy: Deploy<'_>, digits: Option<&str>, now: Time) -> Result<(), AppError> {
     let Some(release) = deploy.release(deploy.back_to(digits)?.release) else { return Ok(()) };
-    deploy.keeps_data(release, now).map_err(DeployError::OrphansData)
+    deploy.keeps_data(release, now).map_err(AppError::OrphansData)
 }
 
-fn back(edit: &mut Edit<'_>, digits: Option<&str>) -> Result<(), DeployError> {
+fn back(edit: &mut Edit<'_>, digits: Option<&str>) -> Result<(), AppError> {
     regrow_model::format::require_current(edit.deploy.view)?;
     let target = edit.deploy.back_to(digits)?;
     edit.event(EventKind::DeployAsked, &format!("the way back to {} was requested", edit.deploy.title(&target.commit)));
@@ -181,13 +181,13 @@ fn back(edit: &mut Edit<'_>, digits: Option<&str>) -> Result<(), DeployError> {
     Ok(())
 }
 
-fn retry(edit: &mut Edit<'_>) -> Result<(), DeployError> {
+fn retry(edit: &mut Edit<'_>) -> Result<(), AppError> {
     let deploy = edit.deploy;
     // A new build of the commit replaces files that no node has any more.
     let needs_build =
         deploy.wanted.builds_commits() && deploy.current().trees().any(|tree| nodes::have_lost(deploy, tree));
     let rebuilt = deploy.state.head.as_ref().filter(|_| needs_build).and_then(|head| deploy.state.commit(head));
-    let head = deploy.failed_head().or(rebuilt).ok_or_else(|| DeployError::NotFailed(deploy.name.clone()))?;
+    let head = deploy.failed_head().or(rebuilt).ok_or_else(|| AppError::NotFailed(deploy.name.clone()))?;
     edit.state.failed = None;
     edit.state.confirmed = edit.state.unconfirmed.take();
     written::confirm(edit);
@@ -196,7 +196,7 @@ fn retry(edit: &mut Edit<'_>) -> Result<(), DeployError> {
     Ok(())
 }
 
-fn decide(edit: &mut Edit<'_>, request: &canary::Request) -> Result<(), DeployError> {
+fn decide(edit: &mut Edit<'_>, request: &canary::Request) -> Result<(), AppError> {
     let deploy = edit.deploy;
     let cause = edit.cause.clone();
     let groups = deploy.changing_groups();

@@ -2,7 +2,7 @@
 
 use super::deploy::Deploy;
 use super::neighbours::callee;
-use crate::DeployError;
+use crate::AppError;
 use regrow_model::app::Release;
 use regrow_model::spec::Group;
 use regrow_model::{Definition, Kind, Name, Ref};
@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 
 impl<'a> Deploy<'a> {
     /// Refuses a release that calls a group which is not shared with it, or that stops sharing a group which is called.
-    pub(super) fn check_sharing(self, release: &Release) -> Result<(), DeployError> {
+    pub(super) fn check_sharing(self, release: &Release) -> Result<(), AppError> {
         self.check_calls(release, self.foreign_groups())?;
         for other in Deploy::all(self.view).filter(|other| other.name != self.name) {
             other.check_calls(other.applied(), release.groups())?;
@@ -39,12 +39,12 @@ impl<'a> Deploy<'a> {
         self,
         release: &Release,
         groups: impl Iterator<Item = (&'g Name, &'g Group)>,
-    ) -> Result<(), DeployError> {
+    ) -> Result<(), AppError> {
         let called = calls_to_others(release);
         for (name, group) in groups.filter(|(_, group)| group.app_sandbox.is_some()) {
             let is_called = callable_as(name, group).any(|object| called.contains(&object));
             if is_called && !group.shared_with.iter().any(|app| self.is_app_or_copy_of(app)) {
-                return Err(DeployError::NotShared { app: self.shown_name().clone(), group: name.clone() });
+                return Err(AppError::NotShared { app: self.shown_name().clone(), group: name.clone() });
             }
         }
         Ok(())

@@ -4,8 +4,8 @@ use super::deploy::Deploy;
 use super::edit::Edit;
 use super::history::{self, Fetched};
 use super::settings;
-use crate::DeployError;
-use regrow_model::app::{App, CommitInfo, DeployState, Project, ReleaseId, Source, WantedApp};
+use crate::AppError;
+use regrow_model::app::{App, AppState, CommitInfo, Project, ReleaseId, Source, WantedApp};
 use regrow_model::event::EventKind;
 use regrow_model::key::{Change, Record};
 use regrow_model::secret::SealedValue;
@@ -75,19 +75,19 @@ impl Deploy<'_> {
         settings: &UploadSettings,
         cause: &CauseId,
         work: impl FnOnce(Deploy<'_>) -> T,
-    ) -> Result<T, DeployError> {
+    ) -> Result<T, AppError> {
         let wanted = &WantedApp::of_folder(folder, cause.clone());
-        let state = &DeployState::default();
+        let state = &AppState::default();
         let deploy = Deploy::of(view, name).unwrap_or(Deploy(App { view, name, wanted, state }));
         match (deploy.wanted.source, &deploy.state.paused) {
             _ if App::named(view, name).is_some_and(|other| other.name != name) => {
-                Err(DeployError::NameTaken(name.clone()))
+                Err(AppError::NameTaken(name.clone()))
             }
-            (Source::Git, _) => Err(DeployError::FromGit(name.clone())),
-            _ if view.deploys.contains_key(name) && deploy.wanted.copy() != settings.copy.as_ref() => {
-                Err(DeployError::OtherApp(name.clone()))
+            (Source::Git, _) => Err(AppError::FromGit(name.clone())),
+            _ if view.apps.contains_key(name) && deploy.wanted.copy() != settings.copy.as_ref() => {
+                Err(AppError::OtherApp(name.clone()))
             }
-            (Source::Upload, Some(why)) => Err(DeployError::Paused { deploy: name.clone(), why: why.clone() }),
+            (Source::Upload, Some(why)) => Err(AppError::Paused { deploy: name.clone(), why: why.clone() }),
             (Source::Upload, None) => {
                 Ok(work(Deploy(App { wanted: &settings.applied_to(deploy.wanted, cause), ..*deploy })))
             }
@@ -97,23 +97,21 @@ impl Deploy<'_> {
 
 impl Upload {
     /// The transaction that queues it.
-    pub fn work_out(&self, view: &View, name: &Name, cause: &CauseId, now: Time) -> Result<Recorded, DeployError> {
+    pub fn work_out(&self, view: &View, name: &Name, cause: &CauseId, now: Time) -> Result<Recorded, AppError> {
         regrow_model::format::require_current(view)?;
         Deploy::for_upload(view, name, &self.folder, &self.settings, cause, |deploy| {
             if let Some(newer) = self.overtaken_by(deploy) {
-                return Err(DeployError::Overtaken(newer.clone()));
+                return Err(AppError::Overtaken(newer.clone()));
             }
             let mut edit = Edit::new(deploy, cause.clone(), now);
-            if view.deploys.get(name).is_none_or(|old| **old != *deploy.wanted) {
-                edit.recorded
-                    .changes
-                    .push(Change::Put(Record::DesiredDeploy(name.clone(), deploy.wanted.clone().into())));
+            if view.apps.get(name).is_none_or(|old| **old != *deploy.wanted) {
+                edit.recorded.changes.push(Change::Put(Record::DesiredApp(name.clone(), deploy.wanted.clone().into())));
             }
             edit.add(secret::variables::store(view, name, &self.values, now)?);
             if deploy.state.current.is_none() && self.info.change.is_some() {
                 edit.state.first_settings = Some(deploy.inputs(self.info.change.as_deref())?.settings);
             }
-            if !view.deploys.contains_key(name) {
+            if !view.apps.contains_key(name) {
                 edit.state.renamed = data::removed_app(view, name).and_then(|removed| removed.renamed.clone());
             }
             // To deploy the same files again is to ask for another try.
@@ -146,12 +144,10 @@ impl Upload {
 }
 
 /// Removes a deploy from a folder with all its objects. Their data stays on the nodes.
-pub(super) fn remove(deploy: Deploy<'_>, cause: &CauseId) -> Result<Recorded, DeployError> {
+pub(super) fn remove(deploy: Deploy<'_>, cause: &CauseId) -> Result<Recorded, AppError> {
     match (deploy.wanted.source, &deploy.wanted.preview_of) {
         (Source::Upload, _) => Ok(settings::remove_with_objects(deploy, cause)),
-        (Source::Git, Some(parent)) => {
-            Err(DeployError::Preview { deploy: deploy.name.clone(), parent: parent.clone() })
-        }
-        (Source::Git, None) => Err(DeployError::FromGit(deploy.name.clone())),
+        (Source::Git, Some(parent)) => Err(AppError::Preview { deploy: deploy.name.clone(), parent: parent.clone() }),
+        (Source::Git, None) => Err(AppError::FromGit(deploy.name.clone())),
     }
 }

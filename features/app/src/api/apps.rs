@@ -210,7 +210,7 @@ pub fn running(view: &View, app: &Name, this_node: Name) -> AppDetails {
     let app = deploy.map(|deploy| deploy.name).or(removed.map(|removed| &removed.name)).unwrap_or(app);
     let is_own = |kind, name: &Name| owner(view, &Ref::new(kind, name)) == Some(app);
     let mut found = AppDetails { id: Some(app.clone()), format: format::CURRENT, ..AppDetails::default() };
-    let prefix = view.deploys.get(app).and_then(|wanted| Some(format!("{}-", wanted.copy()?))).unwrap_or_default();
+    let prefix = view.apps.get(app).and_then(|wanted| Some(format!("{}-", wanted.copy()?))).unwrap_or_default();
     let in_spec = |name: &Name| name.as_str().trim_prefix(&prefix).to_owned();
     let mut groups: Vec<_> = view.groups.iter().filter(|(name, _)| is_own(Kind::Group, name)).collect();
     groups.sort_by_key(|(_, group)| !group.spec.has_data());
@@ -225,7 +225,7 @@ pub fn running(view: &View, app: &Name, this_node: Name) -> AppDetails {
     found.settings.is_private = network::is_in_use(view);
     found.settings.is_pinned =
         !groups.is_empty() && groups.iter().all(|(_, group)| !group.spec.placement.nodes.is_empty());
-    found.settings.env_file = view.deploys.get(app).and_then(|deploy| deploy.env_file.clone());
+    found.settings.env_file = view.apps.get(app).and_then(|deploy| deploy.env_file.clone());
     found.settings.sizes = groups.iter().map(|(name, group)| (in_spec(name), group.spec.size)).collect();
     for route in route::statuses(view).into_iter().filter(|route| is_own(Kind::Route, &route.name)) {
         let mut domains = view.routes[&route.name].spec.domain.clone();

@@ -15,7 +15,7 @@ use regrow_api::mount::{Api, Permission, name};
 use regrow_api::openapi::{JsonBody, Route};
 use regrow_api::wire::Applied;
 use regrow_api::wire::Refusal;
-use regrow_app_planner::{DeployDetails, DeployError, Request};
+use regrow_app_planner::{AppError, DeployDetails, Request};
 use regrow_control::reconcile::Command;
 use regrow_model::Name;
 use regrow_model::app::ReleaseId;
@@ -135,8 +135,7 @@ async fn checked_target(
     let deployer = Deployer::of(&backend.agent, caller, app).await?;
     let checked = backend.deploys.inspect(app.clone(), move |deploy| {
         let target = deploy.back_to(revision.as_deref())?;
-        let release =
-            deploy.release(target.release).ok_or_else(|| DeployError::NoEarlierCommit(deploy.name.clone()))?;
+        let release = deploy.release(target.release).ok_or_else(|| AppError::NoEarlierCommit(deploy.name.clone()))?;
         let secrets = Vec::from_iter(release.all().flat_map(|(_, object)| object.definition.secrets()));
         let permitted =
             deployer.may_use(&secrets).and_then(|()| deployer.may_release(deploy, &deploy.restored(release)));

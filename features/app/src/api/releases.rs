@@ -15,7 +15,7 @@ use regrow_api::access::RequestContext;
 use regrow_api::mount::{name, usage};
 use regrow_api::openapi::JsonBody;
 use regrow_api::wire::Refusal;
-use regrow_app_planner::{Deploy, DeployError, ReleaseError, ReleaseInputs, Upload, groups_without, variables};
+use regrow_app_planner::{AppError, Deploy, ReleaseError, ReleaseInputs, Upload, groups_without, variables};
 use regrow_control::reconcile::{Answer, Command};
 use regrow_model::app::{CommitInfo, Release, ReleaseId, SettingsChange};
 use regrow_model::database::DatabaseChange;
@@ -190,7 +190,7 @@ impl<'a> UploadRequest<'a> {
     async fn inspect<T: Send + 'static>(
         &self,
         assumed: Vec<Name>,
-        look: impl FnOnce(Deploy<'_>) -> Result<T, DeployError> + Send + 'static,
+        look: impl FnOnce(Deploy<'_>) -> Result<T, AppError> + Send + 'static,
     ) -> Result<T, AgentError> {
         let app = self.app.clone();
         let folder = self.backend.deploys.folder_of_new(&app);

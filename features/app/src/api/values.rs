@@ -2,7 +2,7 @@
 
 use regrow_agent::Agent;
 use regrow_api::AgentError;
-use regrow_app_planner::DeployError;
+use regrow_app_planner::AppError;
 use regrow_compose::dotenv;
 use regrow_model::app::{Variables, secret_of};
 use regrow_model::key::Record;
@@ -69,7 +69,7 @@ impl<'a> NewValues<'a> {
             return Err(AgentError::Usage(format!("set at most {VALUES_MAX} values at a time")));
         }
         if self.plain.values().map(|value| value.expose().len()).sum::<usize>() + text.len() > VARIABLES_BYTES_MAX {
-            return Err(AgentError::Usage(DeployError::LargeVariables.to_string()));
+            return Err(AgentError::Usage(AppError::LargeVariables.to_string()));
         }
         let label = label.to_ascii_lowercase().replace(|c: char| !c.is_ascii_alphanumeric() && c != '-', "_");
         // Random, because a digest of a short value would reveal it.

@@ -80,7 +80,7 @@ pub enum SourceError {
     #[error(transparent)]
     Name(#[from] regrow_spec::names::NamingError),
     #[error(transparent)]
-    App(#[from] regrow_app_planner::DeployError),
+    App(#[from] regrow_app_planner::AppError),
 }
 
 /// Why a path cannot be written to or mounted. The message follows the path.

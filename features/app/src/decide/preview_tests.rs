@@ -2,7 +2,7 @@
 
 use super::Build;
 use super::rollout_tests::{Shop, files};
-use regrow_app_planner::{Deploy, DeployError, Request, is_of_preview};
+use regrow_app_planner::{AppError, Deploy, Request, is_of_preview};
 use regrow_model::app::{AppSettings, ReleaseId, SandboxChoice};
 use regrow_model::key::Record;
 use regrow_scheduler::world::name;
@@ -21,7 +21,7 @@ impl Shop {
     }
 
     fn previews(&self) -> Vec<String> {
-        self.world.view.deploys.keys().filter_map(|it| it.as_str().strip_suffix("-shop")).map(str::to_owned).collect()
+        self.world.view.apps.keys().filter_map(|it| it.as_str().strip_suffix("-shop")).map(str::to_owned).collect()
     }
 }
 
@@ -39,10 +39,10 @@ fn previews_follow_the_branches() {
     shop.ask(Request::Resume);
     shop.apply(&SETTINGS.replace("pr.test", "new.test"), "").expect("applied");
     shop.list(&["zürich"]);
-    assert_eq!(shop.world.view.deploys[&name("z-rich-shop")].domain(), ["z-rich.new.test".parse().expect("a domain")]);
+    assert_eq!(shop.world.view.apps[&name("z-rich-shop")].domain(), ["z-rich.new.test".parse().expect("a domain")]);
     let cause = shop.world.cause();
     let removal = Request::Remove.work_out(&shop.world.view, &name("z-rich-shop"), &cause, shop.world.now);
-    assert_matches!(removal, Err(DeployError::Preview { .. }));
+    assert_matches!(removal, Err(AppError::Preview { .. }));
     shop.apply("", "").expect("applied");
     assert!(shop.previews().is_empty());
 }
@@ -75,7 +75,7 @@ fn the_preview_of_an_app_from_before_the_sandbox_gets_root_only_by_name() {
         let migrated = AppSettings { sandbox: SandboxChoice::Undecided, builds_locally: true, ..Default::default() };
         let mut state = Deploy::of(&shop.world.view, &name("try-shop")).expect("a preview").state.clone();
         state.first_settings = Some(migrated);
-        shop.world.put(Record::Deploy(name("try-shop"), Box::new(state)));
+        shop.world.put(Record::App(name("try-shop"), Box::new(state)));
 
         let inputs = Deploy::of(&shop.world.view, &name("try-shop")).expect("a preview").inputs(None).expect("inputs");
         assert_eq!(inputs.settings.builds_locally, !expected, "{allow}");

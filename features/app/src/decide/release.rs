@@ -1,7 +1,7 @@
 //! From a build to the release that follows the current one. An object that has not changed keeps its files.
 
 use super::{Build, pulled};
-use regrow_app_planner::{Deploy, DeployError, ReleaseError, check_size, domains, variables};
+use regrow_app_planner::{AppError, Deploy, ReleaseError, check_size, domains, variables};
 use regrow_database_planner as database;
 use regrow_model::app::{Release, ReleaseObject, UsedFiles, Variables};
 use regrow_model::{Definition, Digest, Kind, Ref, desired};
@@ -38,10 +38,10 @@ impl Build {
         domains::add_default(deploy, &mut release);
         database::follow_spec(*deploy, &mut release.settings.databases, &self.resolved.spec.databases)
             .and_then(|()| database::attach(*deploy, &mut release))
-            .map_err(DeployError::from)?;
+            .map_err(AppError::from)?;
         // A copy inherits its databases, and may well get another one.
         if deploy.wanted.copy().is_none() {
-            database::check_used(&release, &deploy.settings().databases).map_err(DeployError::from)?;
+            database::check_used(&release, &deploy.settings().databases).map_err(AppError::from)?;
         }
         check_size(&release)?;
         if let Some(allowed) = &self.preview_privileges {

@@ -54,7 +54,7 @@ impl Shop {
         shop
     }
 
-    pub(super) fn apply(&mut self, settings: &str, rest: &str) -> Result<(), DeployError> {
+    pub(super) fn apply(&mut self, settings: &str, rest: &str) -> Result<(), AppError> {
         let text = format!("{{cluster: prod, deploy: {{shop: {{git: /git, {settings}}}}}, {rest}}}");
         let resolved = apply::resolve("/etc", &[("regrow.yaml".to_owned(), text)], &BTreeMap::new()).expect("a spec");
         settings::check(&self.world.view, &resolved)?;
@@ -281,8 +281,8 @@ fn objects_have_one_owner() {
     shop.push("broken", "a1").pass(20);
     assert_eq!(shop.serving(), "hand hand hand hand");
     shop.push("w1", "a1").pass(20);
-    assert_matches!(shop.apply("", &spec("hand", "hand")), Err(DeployError::Owned { .. }));
-    assert_matches!(shop.apply("folder: /other", ""), Err(DeployError::Moved { .. }));
+    assert_matches!(shop.apply("", &spec("hand", "hand")), Err(AppError::Owned { .. }));
+    assert_matches!(shop.apply("folder: /other", ""), Err(AppError::Moved { .. }));
     shop.apply("", "").expect("applied");
     shop.pass(5);
     assert_eq!(shop.serving(), "a1 a1 w1 w1");

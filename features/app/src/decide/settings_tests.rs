@@ -1,7 +1,7 @@
 //! Local names, variables, domains and sizes, from release to release.
 
 use super::rollout_tests::{Shop, files};
-use regrow_app_planner::{DeployError, Operation, Progress, Request};
+use regrow_app_planner::{AppError, Operation, Progress, Request};
 use regrow_model::Key;
 use regrow_model::app::{CommitInfo, ReleaseId, SettingsChange};
 use regrow_model::spec::{EnvironmentValue, Group};
@@ -103,10 +103,10 @@ fn no_release_is_made_before_the_store_is_migrated() {
     let mut shop = Shop::new("");
     shop.push("v1", "v1").push("v2", "v2").pass(30);
     shop.world.view.delete(&Key::Format);
-    assert_matches!(shop.deploy().inputs(None), Err(DeployError::Upgrade(_)));
+    assert_matches!(shop.deploy().inputs(None), Err(AppError::Upgrade(_)));
     let cause = shop.world.cause();
     let rollback = Request::Back(None).work_out(&shop.world.view, &name("shop"), &cause, shop.world.now);
-    assert_matches!(rollback, Err(DeployError::Upgrade(_)));
+    assert_matches!(rollback, Err(AppError::Upgrade(_)));
 }
 
 #[test]

@@ -30,7 +30,7 @@ pub(crate) enum SpecSource {
 }
 
 /// An app and the state that was found of it.
-pub(crate) struct AppState<'a> {
+pub(crate) struct StateSources<'a> {
     pub(crate) spec: &'a Spec,
     pub(crate) source: SpecSource,
     /// The paths of `VOLUME` in each group's image.
@@ -38,7 +38,7 @@ pub(crate) struct AppState<'a> {
     pub(crate) local: BTreeSet<LocalState>,
 }
 
-impl AppState<'_> {
+impl StateSources<'_> {
     /// Each has a finding and its remedy.
     pub(crate) fn warnings(&self) -> Vec<[String; 2]> {
         let mut warnings = Vec::new();

@@ -8,7 +8,7 @@ use crate::client::sites;
 use crate::context::{Context, PrepareError, Task};
 use crate::decide::{Build, SourceError, decode, pulled};
 use regrow_api::AgentError;
-use regrow_app_planner::{Deploy, DeployError, Reason, ReleaseError, ReleaseInputs, Request, next_to_build};
+use regrow_app_planner::{AppError, Deploy, Reason, ReleaseError, ReleaseInputs, Request, next_to_build};
 use regrow_database_planner as database;
 use regrow_model::app::{CommitInfo, Release, SettingsChange, Tree};
 use regrow_model::limits::SPEC_BYTES_MAX;
@@ -101,7 +101,7 @@ pub async fn run(mut task: Task, reader: Arc<impl CommitReader>) -> Option<()> {
         }
         let trees: BTreeSet<_> = deploy.releases().flat_map(|(_, release)| release.trees()).collect();
         if deploy.wanted.source.is_git() && kept.as_ref() != Some(&trees) {
-            let revision = view.revision_of(&Key::Deploy(task.name.clone()));
+            let revision = view.revision_of(&Key::App(task.name.clone()));
             let stored = trees.iter().copied().filter(|tree| !deploy.is_shipped(*tree)).collect();
             match task.context.files(&task.name).keep_only(&stored, revision).await {
                 Ok(is_done) => kept = is_done.then_some(trees),
@@ -187,7 +187,7 @@ async fn prepare_databases(context: &Context, deploy: Deploy<'_>, release: Relea
         prepared.map_err(|error| BuildError::Database { name: name.clone(), error })?;
     }
     let app = deploy.name.clone();
-    let attached = context.agent.report(move |snapshot| -> Result<Release, DeployError> {
+    let attached = context.agent.report(move |snapshot| -> Result<Release, AppError> {
         database::attach(*Deploy::of(&snapshot.view, &app)?, &mut release)?;
         Ok(release)
     });

@@ -17,7 +17,7 @@ pub(crate) async fn run(agent: Agent, mut ticker: Ticker) {
 
 async fn round(agent: &Agent) -> Result<(), AgentError> {
     let apps = agent.inspect(|reconciler| {
-        let failing = reconciler.view().deploy_states.iter().filter(|(_, state)| !state.failing_sites.is_empty());
+        let failing = reconciler.view().app_states.iter().filter(|(_, state)| !state.failing_sites.is_empty());
         Vec::from_iter(failing.map(|(app, _)| app.clone()))
     });
     for app in apps.await? {

@@ -164,7 +164,7 @@ impl ClusterPlanner<'_> {
 /// The last revision of the records that a restore should not lack for a whole interval.
 fn last_change(view: &View) -> Revision {
     let catalogs = view.data_backups.values().map(|entry| entry.revision);
-    let apps = view.deploy_states.values().map(|entry| entry.revision);
+    let apps = view.app_states.values().map(|entry| entry.revision);
     let groups = view.groups.values().map(|entry| entry.revision);
     let secrets = view.secrets.values().map(|entry| entry.revision);
     let certificates = view.certificates.values().map(|entry| entry.revision);

@@ -58,12 +58,12 @@ impl Selection {
     ///
     /// Errors: nothing of this name exists, or has backups.
     pub fn resolved(mut self, view: &View) -> Result<Selection, BackupError> {
-        if let Some(app) = self.app.as_mut().filter(|app| !view.deploys.contains_key(*app))
+        if let Some(app) = self.app.as_mut().filter(|app| !view.apps.contains_key(*app))
             && let Some(removed) = data::removed_app(view, app)
         {
             *app = removed.name.clone();
         }
-        let unknown_app = self.app.as_ref().filter(|app| !view.deploys.contains_key(*app));
+        let unknown_app = self.app.as_ref().filter(|app| !view.apps.contains_key(*app));
         let unknown_group = self.group.as_ref().filter(|group| !view.groups.contains_key(*group));
         match unknown_app.or(unknown_group) {
             Some(name) if self.repositories(view).is_empty() => Err(BackupError::NotFound(name.clone())),

@@ -70,7 +70,7 @@ fn is_whole(view: &View, database: &AppDatabase) -> bool {
 mod tests {
     use super::*;
     use regrow_model::app::WantedApp;
-    use regrow_model::app::{CommitInfo, Current, DeployState, Release, ReleaseId, SettingsChange, Verdict};
+    use regrow_model::app::{AppState, CommitInfo, Current, Release, ReleaseId, SettingsChange, Verdict};
     use regrow_model::key::Record;
     use regrow_model::observed;
     use regrow_scheduler::world::{World, id, name};
@@ -122,10 +122,10 @@ mod tests {
         release.settings.databases.insert(name("db"), serde_json::from_value(database).expect("a database"));
         let cause = world.cause();
         let current = Current { commit: ReleaseId::of_upload(release.id(), &cause), release: release.id() };
-        let state = DeployState { current: Some(current), ..DeployState::default() };
+        let state = AppState { current: Some(current), ..AppState::default() };
         world.put(Record::Release(name(app), release.id(), Box::new(release)));
-        world.put(Record::Deploy(name(app), Box::new(state)));
-        world.put(Record::DesiredDeploy(name(app), Box::new(WantedApp::of_folder("/srv", cause))));
+        world.put(Record::App(name(app), Box::new(state)));
+        world.put(Record::DesiredApp(name(app), Box::new(WantedApp::of_folder("/srv", cause))));
     }
 
     fn record_update(world: &mut World, app: &str, verdict: Verdict) {
@@ -144,9 +144,9 @@ mod tests {
         commit["reason"] = json!("");
         commit["at"] = json!(world.now);
         commit["cause"] = json!(cause);
-        let mut state = DeployState::clone(&world.view.deploy_states[&name(app)]);
+        let mut state = AppState::clone(&world.view.app_states[&name(app)]);
         state.commits = vec![serde_json::from_value(commit).expect("a commit")];
-        world.put(Record::Deploy(name(app), Box::new(state)));
+        world.put(Record::App(name(app), Box::new(state)));
     }
 
     #[test]

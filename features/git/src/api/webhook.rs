@@ -71,7 +71,7 @@ async fn pushed(
 /// `None`: the app has no webhook, or does not exist.
 async fn secret_of(apps: &Context, name: &Name) -> Result<Option<Secret>, Refusal> {
     let snapshot = apps.snapshot().await?;
-    let Some(wanted) = snapshot.view.deploys.get(name) else { return Ok(None) };
+    let Some(wanted) = snapshot.view.apps.get(name) else { return Ok(None) };
     let secret = apps.secret(wanted, "webhook", wanted.git().and_then(|spec| spec.webhook.as_ref())).await;
     Ok(secret.inspect_err(|why| tracing::warn!("deploy/{name}: {why}")).unwrap_or_default().map(Secret::trimmed))
 }

@@ -5,7 +5,7 @@ use http::header::{AUTHORIZATION, CONTENT_TYPE};
 use regrow_http::tls::Tls;
 use regrow_http::{Request, Response, Target};
 use regrow_model::app::{Commit, GitUrl, Verdict};
-use regrow_model::spec::{Deploy, Forge, ForgeStatus};
+use regrow_model::spec::{Forge, ForgeStatus, GitApp};
 use regrow_text::Secret;
 use serde_json::{Value, json};
 use std::path::Path;
@@ -23,7 +23,7 @@ const RATE_LIMIT_PAUSE: Duration = Duration::from_secs(60);
 /// The statuses of one deploy.
 pub(crate) struct Statuses<'a> {
     /// Its settings.
-    pub(crate) spec: &'a Deploy,
+    pub(crate) spec: &'a GitApp,
     /// The folder that their relative paths start from.
     pub(crate) root: &'a str,
     /// Its `status`.

@@ -21,7 +21,7 @@ const SSH: &str = "ssh -F /dev/null -o BatchMode=yes -o StrictHostKeyChecking=ye
 /// A repository with its credentials.
 pub(crate) struct Remote<'a> {
     /// The settings.
-    pub(crate) spec: &'a spec::Deploy,
+    pub(crate) spec: &'a spec::GitApp,
     /// The folder that their relative paths start from.
     pub(crate) root: &'a str,
     /// The value of `token`.

@@ -28,9 +28,9 @@ pub(crate) async fn run(context: Arc<Context>, mut ticker: Ticker) {
 }
 
 async fn round(context: &Context) -> Result<(), RoundError> {
-    let parents = context.agent.inspect(|reconciler| {
-        Vec::from_iter(reconciler.view().deploys.values().map(|wanted| wanted.previews_folder()))
-    });
+    let parents = context
+        .agent
+        .inspect(|reconciler| Vec::from_iter(reconciler.view().apps.values().map(|wanted| wanted.previews_folder())));
     let parents = parents.await?;
     let found = blocking(move || {
         Ok(parents.iter().flat_map(fs::read_dir).flatten().flatten().map(|entry| entry.path()).collect())
@@ -53,7 +53,7 @@ async fn round(context: &Context) -> Result<(), RoundError> {
 fn used_paths(view: &View, node: &Name) -> Option<Vec<PathBuf>> {
     let here = view.assignments.on(node).map(|(_, assignment)| assignment);
     let running = here.flat_map(|assignment| assignment.value.workload.node_paths());
-    let all = view.deploys.values().map(|deploy| &deploy.folder).chain(running);
+    let all = view.apps.values().map(|deploy| &deploy.folder).chain(running);
     (view.unknown.is_empty() && view.nodes.get(node).is_some_and(|record| !record.worker))
         .then(|| all.map(PathBuf::from).collect())
 }

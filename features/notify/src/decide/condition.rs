@@ -50,7 +50,7 @@ pub(super) fn of(
         }
         Topic::Failed if incident.is_overflow() && !runs.is_empty() && !is_stale(incident, facts) => true,
         Topic::Failed | Topic::Held | Topic::RolledBack => is_unhealthy(view, problems, &incident.object),
-        Topic::Drift => view.deploy_states.get(name).is_some_and(|state| !state.drift.is_empty()),
+        Topic::Drift => view.app_states.get(name).is_some_and(|state| !state.drift.is_empty()),
         Topic::Healed | Topic::Deployed => false,
     };
     if is_present { Condition::Present } else { Condition::Cleared }
@@ -120,7 +120,7 @@ fn objects(view: &View) -> impl Iterator<Item = Ref> {
         .chain(services.map(|name| Ref::new(Kind::Service, &name)))
         .chain(view.templates.keys().map(|name| Ref::new(Kind::Template, name)))
         .chain(view.routes.keys().map(|name| Ref::new(Kind::Route, name)))
-        .chain(view.deploys.keys().map(|name| Ref::new(Kind::Deploy, name)))
+        .chain(view.apps.keys().map(|name| Ref::new(Kind::Deploy, name)))
         .chain(view.pools.keys().map(|name| Ref::new(Kind::Pool, name)))
         .chain(view.nodes.keys().chain(view.members.keys()).map(|name| Ref::new(Kind::Node, name)))
         .filter(|object| !is_of_preview(view, object))

@@ -3,7 +3,7 @@ mod terminal;
 use crate::frame::SHELLS;
 use crate::frame::{self, DATA_BYTES_MAX, Frame, Frames, Message, Start, WINDOW_BYTES};
 use clap::Args;
-use regrow_app_planner::{DeployDetails, DeployError};
+use regrow_app_planner::{AppError, DeployDetails};
 use regrow_client::exit::{Failure, plain, say};
 use regrow_client::target::Target;
 use regrow_model::terminal::Control;
@@ -86,7 +86,7 @@ impl Shell {
         for group in self.group.iter_mut().chain(self.instance.as_mut().map(|id| &mut id.group)) {
             let Some(full) = app.find(Kind::Group, group.as_str()) else {
                 let known = groups.iter().map(|name| app.prefix().short(name).to_owned()).collect();
-                let error = DeployError::NoGroup { app: app.status.shown_name().clone(), name: group.clone(), known };
+                let error = AppError::NoGroup { app: app.status.shown_name().clone(), name: group.clone(), known };
                 return Err(Failure::usage(error));
             };
             *group = full.clone();

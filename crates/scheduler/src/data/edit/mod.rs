@@ -201,7 +201,7 @@ impl<'a> DataEdit<'a> {
 
     fn note_removed_apps(&mut self) {
         for change in self.changes {
-            let Change::Delete(Key::DesiredDeploy(name)) = change else { continue };
+            let Change::Delete(Key::DesiredApp(name)) = change else { continue };
             let Some(deploy) = App::of(self.view, name) else { continue };
             let Some(project) = deploy.state.project.clone() else { continue };
             let settings = settings_for_return(deploy);
@@ -242,8 +242,8 @@ impl<'a> DataEdit<'a> {
     /// Control nodes delete the folder of a preview with its data. A worker cannot tell that a preview is gone.
     fn is_of_removed_preview(&self, location: &str) -> bool {
         self.changes.iter().any(|change| {
-            let Change::Delete(Key::DesiredDeploy(name)) = change else { return false };
-            let preview = self.view.deploys.get(name).filter(|deploy| deploy.preview_of.is_some());
+            let Change::Delete(Key::DesiredApp(name)) = change else { return false };
+            let preview = self.view.apps.get(name).filter(|deploy| deploy.preview_of.is_some());
             preview.is_some_and(|preview| Path::new(location).starts_with(&preview.folder))
         })
     }

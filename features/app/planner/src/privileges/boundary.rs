@@ -31,7 +31,7 @@ pub(super) struct AppBoundary<'a> {
 impl<'a> AppBoundary<'a> {
     pub(super) fn of(app: Deploy<'a>, release: &'a Release) -> AppBoundary<'a> {
         let view = app.view;
-        let apps = view.deploys.keys().chain(data::removed_apps(view).map(|removed| &removed.name));
+        let apps = view.apps.keys().chain(data::removed_apps(view).map(|removed| &removed.name));
         let routes = view.routes.iter().filter(|(name, _)| !app.owns(&Ref::new(Kind::Route, name)));
         let groups = view.groups.iter().filter(|(name, _)| !app.owns(&Ref::new(Kind::Group, name)));
         AppBoundary {

@@ -24,7 +24,7 @@ mod wait;
 use crate::wire::{Pause, Revision};
 use clap::{Args, Subcommand};
 use regrow_api::wire::Applied;
-use regrow_app_planner::{DeployDetails, DeployError};
+use regrow_app_planner::{AppError, DeployDetails};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, say};
 use regrow_client::target::Target;
@@ -208,7 +208,7 @@ fn choose(all: &[DeployDetails], name: Option<Name>) -> Result<&DeployDetails, F
     match (name.or_else(|| Some(app_file::app_here().ok()?.filter(is_meant)?.name)), &own[..]) {
         (Some(name), _) => {
             let found = all.iter().find(|deploy| deploy.status.name == name || *deploy.status.shown_name() == name);
-            found.ok_or_else(|| Failure::new(Code::NotFound, DeployError::NotFound(name)))
+            found.ok_or_else(|| Failure::new(Code::NotFound, AppError::NotFound(name)))
         }
         (None, [only]) => Ok(only),
         (None, []) => Err(Failure::new(

@@ -3,7 +3,7 @@
 use super::app_folder::AppFolder;
 use super::local_state;
 use crate::decide::default_spec::Settings;
-use crate::decide::state_warnings::{AppState, LocalState};
+use crate::decide::state_warnings::{LocalState, StateSources};
 use crate::wire::NewRelease;
 use regrow_build::app::Slug;
 use regrow_client::exit::{Failure, plain, say};
@@ -34,7 +34,7 @@ pub(super) fn show(
     let secrets = release.secrets.iter().map(|(name, value)| (name.as_str(), value));
     let urls = variables.chain(secrets).filter(|(_, value)| value.starts_with("sqlite") && value.contains(":/"));
     local.extend(urls.map(|(name, _)| LocalState::SqliteUrl(name.to_owned())));
-    let state = AppState { spec, source: folder.spec_source(), image_volumes, local };
+    let state = StateSources { spec, source: folder.spec_source(), image_volumes, local };
     let names = |group: &Name| [group.to_string(), format!("{}-{group}", folder.app)];
     let is_running = |group: &Name| names(group).iter().any(|name| current.sizes.contains_key(name));
     if let Some([finding, remedy]) = state.new_volume_without_backup(is_running) {

@@ -5,7 +5,7 @@ use super::sandbox_hint;
 use super::{POLL, STALL_MAX, Steps, get};
 use crate::cli::{choice, git};
 use crate::wire::{Amended, AppDetails, NewChange, Queued, SiteResponse};
-use regrow_app_planner::{DeployDetails, DeployError, Health, Progress, Step};
+use regrow_app_planner::{AppError, DeployDetails, Health, Progress, Step};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, print, print_json, say};
 use regrow_client::plan::differences;
@@ -155,10 +155,7 @@ impl Follower<'_> {
         self.announce(&details);
         loop {
             let Some(own) = details.commits.iter().find(|commit| commit.info.id == *id) else {
-                return Err(Failure::failed(DeployError::NoCommit {
-                    deploy: self.app.clone(),
-                    digits: id.to_string(),
-                }));
+                return Err(Failure::failed(AppError::NoCommit { deploy: self.app.clone(), digits: id.to_string() }));
             };
             let is_rolling = details.rollout.as_ref() == Some(id);
             // An earlier release has its old verdict until its rollout starts.

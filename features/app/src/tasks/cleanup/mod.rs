@@ -122,7 +122,7 @@ impl Needs {
             joined_at: SystemTime::UNIX_EPOCH + Duration::from_millis(view.nodes[node].since.0),
             leads: reconciler.leads(),
             has_docker: view.images.get(node).is_some_and(|images| images.no_docker.is_none()),
-            deploys: view.deploys.iter().map(|(name, wanted)| (name.clone(), wanted.value.clone())).collect(),
+            deploys: view.apps.iter().map(|(name, wanted)| (name.clone(), wanted.value.clone())).collect(),
             paths,
             uploads: uploads::kept(view),
             building,
