@@ -20,6 +20,7 @@ while (my $client = $listener->accept) {
     while (<$client>) { last if /^\r?$/ }
     my @row = $ENV{DATABASE} ? row() : ();
     my $status = $ENV{STATUS} // (@row && !$row[0] ? 500 : 200);
+    $status = 500 if time < ($ENV{HEALTHY_AT} // 0);
     my $body = join ' ', $version, $ENV{GREETING} // '-', @row;
     my $location = $status =~ /^30/ ? "Location: https://shop.test/\r\n" : '';
     print $client "HTTP/1.0 $status Status\r\n${location}Content-Length: ", length $body, "\r\n\r\n$body";

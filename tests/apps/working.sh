@@ -45,4 +45,13 @@ sed -i 's/drain:/environment: {LISTEN: "127.0.0.1:${PORT}"}, &/' shop/regrow.yam
 has 'listens only on 127.0.0.1: use .ADDRESS' exits 1 deploy
 sed -i 's/perl,/perl7,/' shop/regrow.yaml
 has 'rolled back.*perl7' exits 1 deploy
-is "$web" group_pids shop-web
+# The slot of the failed instance is removed after the verdict.
+soon is "$web" group_pids shop-web
+
+echo "--- a site that recovers without a release is healthy again"
+sed -i 's/perl7,/perl,/; s/environment: {[^ ]* "[^"]*"}, //; s/shop/late/g' shop/regrow.yaml
+mv shop late
+echo "HEALTHY_AT=$((EPOCHSECONDS + 20))" >late.env
+has 'responds with status 500' exits 1 regrow deploy -C late --env-file late.env
+has 'late  degraded' regrow status --app late
+soon has 'late  healthy' regrow status --app late

@@ -62,7 +62,7 @@ pub async fn until_gone(client: &Client, name: &Name, here: bool, wait: Duration
     let mut progress = Progress::default();
     let mut waiting = Wait::up_to(wait);
     loop {
-        let status: Status = match client.get("/api/status").await {
+        let status: Status = match waiting.request_once(client.get("/api/status")).await {
             Err(failure) if here && failure.code == Code::Unreachable => return Ok(()),
             status => status?,
         };

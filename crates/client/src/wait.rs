@@ -7,6 +7,8 @@ use std::time::{Duration, Instant};
 const SILENCE_MAX: Duration = Duration::from_secs(9);
 /// How long the agent may be away, as for a restart.
 const OUTAGE_MAX: Duration = Duration::from_secs(60);
+/// A request that begins just before the limit still gets this time.
+const LAST_LOOK_MAX: Duration = Duration::from_secs(2);
 /// The pause between two looks is this fraction of the time so far, so that a short wait ends promptly.
 const PAUSE_DIVISOR: u32 = 50;
 const PAUSE_MIN: Duration = Duration::from_millis(50);
@@ -73,12 +75,22 @@ impl<'a> Wait<'a> {
 
     /// Repeats a request while the agent is away, for up to a minute. The request must be safe to repeat.
     pub async fn request<T>(&mut self, request: impl AsyncFn() -> Result<T, Failure>) -> Result<T, Failure> {
-        self.repeat(request, OUTAGE_MAX).await
+        within(self.time_left(), self.repeat(request, OUTAGE_MAX)).await
+    }
+
+    /// Makes a request once. A hung agent cannot keep it far beyond the limit.
+    pub async fn request_once<T>(&self, request: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
+        within(self.time_left(), request).await
     }
 
     /// Repeats a step up to the limit while it fails with `Unreachable` or `TimedOut`, and returns its last result.
     pub async fn retry<T>(mut self, step: impl AsyncFn() -> Result<T, Failure>) -> Result<T, Failure> {
         self.repeat(step, Duration::MAX).await
+    }
+
+    /// The time from now that the last look may take.
+    fn time_left(&self) -> Duration {
+        self.limit.saturating_sub(self.began.elapsed()).saturating_add(LAST_LOOK_MAX)
     }
 
     async fn repeat<T>(&mut self, step: impl AsyncFn() -> Result<T, Failure>, limit: Duration) -> Result<T, Failure> {
@@ -94,6 +106,11 @@ impl<'a> Wait<'a> {
             tokio::time::sleep(RETRY_PAUSE).await;
         }
     }
+}
+
+async fn within<T>(time: Duration, request: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
+    let response = tokio::time::timeout(time, request).await;
+    response.unwrap_or_else(|_| Err(Failure::new(Code::TimedOut, "the agent did not respond before the wait ended")))
 }
 
 #[cfg(test)]

@@ -140,8 +140,8 @@ fn problems_are_told() {
     attempt(&mut world, "n1", start.after(2 * HOUR), Err("no space"));
     attempt(&mut world, "n1", start.after(2 * HOUR + MINUTE), Err("denied"));
     assert_eq!(told(&world, "n1", 2 * HOUR + 2 * MINUTE).as_deref(), Some("failing for 2m: denied"));
-    let reasons = problems(&world.view, start.after(2 * HOUR + 2 * MINUTE)).into_iter().map(|problem| problem.reason);
-    assert_eq!(Vec::from_iter(reasons), ["failing for 2m: denied"]);
+    let first = &problems(&world.view, start.after(2 * HOUR + 2 * MINUTE))[0];
+    assert_eq!((first.title.as_str(), first.reason.as_str()), ("Backups on n1 fail", "failing for 2m: denied"));
     let lines = on_node(&world.view, &name("n1"), start.after(2 * HOUR + 2 * MINUTE));
     let expect =
         ["next store backup on n1: in 1m", "newest store backup on n1: 1h 2m ago, revision 5, /srv/backups/a.db"];

@@ -44,6 +44,14 @@ fn a_critical_problem_degrades_the_cluster_but_fails_no_apply() {
     status.hide_reasons();
     let texts = Vec::from_iter(status.problems.iter().map(|it| (it.title.as_str(), it.reason.as_str())));
     assert_eq!(texts, [("Node n2 is sick", HIDDEN)]);
+    assert!(!json!(status).to_string().contains("is full"));
+}
+
+#[test]
+fn the_viewer_of_an_app_reads_no_reason_of_a_node() {
+    let world = world_with(Condition { disk_reserve: Some("blog was stopped".to_owned()), ..Condition::default() });
+    let status = json!(status(&world.view, &[], world.now).of_apps(&[])).to_string();
+    assert!(status.contains("Node n2 is sick") && !status.contains("blog"), "{status}");
 }
 
 #[test]

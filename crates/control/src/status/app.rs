@@ -1,7 +1,7 @@
 //! The part of the status that is about one app.
 
 use super::overview::{is_broken, is_whole};
-use super::{Overall, Status};
+use super::{HIDDEN, Overall, Status};
 use regrow_app_planner::{DeployDetails, Progress};
 use regrow_model::{Kind, Name, Ref};
 use regrow_plan::{Problem, ProblemKind};
@@ -22,8 +22,14 @@ impl Status {
     pub fn of_apps(mut self, apps: &[DeployDetails]) -> Status {
         self.keep_objects_of(apps);
         self.problems.retain(|it| !is_of_nodes(it) || matches!(it.kind, ProblemKind::Host | ProblemKind::Node));
-        let mut healths = apps.iter().map(|app| self.health_of(app));
-        let health = healths.find(|health| *health != Overall::Healthy).unwrap_or(Overall::Healthy);
+        // These can name other apps, and quote their errors.
+        let of_nodes = self.problems.iter_mut().filter(|it| is_of_nodes(it)).map(|problem| &mut problem.reason);
+        for reason in of_nodes.chain(self.nodes.iter_mut().flat_map(|node| &mut node.problems)) {
+            HIDDEN.clone_into(reason);
+        }
+        let healths = Vec::from_iter(apps.iter().map(|app| self.health_of(app)));
+        let worst = [Overall::Degraded, Overall::Changing].into_iter().find(|health| healths.contains(health));
+        let health = worst.unwrap_or(Overall::Healthy);
         Status {
             cluster: self.cluster,
             app: if let [only] = apps { Some(only.status.shown_name().clone()) } else { None },

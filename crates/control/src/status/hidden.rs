@@ -36,7 +36,7 @@ impl Status {
         texts.extend(self.routes.iter_mut().flat_map(|route| &mut route.problems));
         texts.extend(self.proxies.iter_mut().flat_map(|proxy| &mut proxy.problem));
         texts.extend(self.dns.iter_mut().map(|domain| &mut domain.problem));
-        texts.extend(self.nodes.iter_mut().flat_map(|node| &mut node.visitors));
+        texts.extend(self.nodes.iter_mut().flat_map(|node| node.visitors.iter_mut().chain(&mut node.problems)));
         texts.extend(self.network.iter_mut().flat_map(|tunnel| &mut tunnel.problem));
         texts.extend(self.deploys.iter_mut().flat_map(|deploy| &mut deploy.notes));
         texts.extend(self.databases.iter_mut().flat_map(|database| database.report.problems.values_mut()));

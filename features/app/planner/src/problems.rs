@@ -21,17 +21,23 @@ fn of_release(deploy: Deploy<'_>, now: Time) -> Option<Problem> {
         Progress::Unreachable => "cannot fetch its branch",
         Progress::Deploying | Progress::Paused | Progress::Drifted | Progress::Current => return None,
     };
-    let title = format!("Deploy {} {failure}", deploy.name);
+    let title = format!("Deploy {} {failure}", deploy.shown_name());
     let reason = deploy.status(now).notes.into_iter().next().unwrap_or_default();
     Some(Problem::warning(ProblemKind::App, deploy.object(), title, reason).critical_if(deploy.has_never_worked()))
 }
 
 fn of_sites(deploy: Deploy<'_>) -> Vec<Problem> {
-    let serves = |name| deploy.view.routes.get(name).is_some_and(|route| route.spec.maintenance.is_none());
+    let view = deploy.view;
+    // An app with the size 0 gets no request that could end the failure.
+    let has_endpoints = |service| view.endpoints.get(service).is_some_and(|endpoints| !endpoints.is_empty());
+    let serves = |name| {
+        let route = view.routes.get(name).map(|route| &route.spec);
+        route.is_some_and(|route| route.maintenance.is_none() && route.service.as_ref().is_some_and(has_endpoints))
+    };
     let failing = deploy.state.failing_sites.iter().filter(|(route, _)| serves(*route));
     let problems = failing.map(|(route, reason)| {
         let title = format!("The site of route {route} does not work");
-        let hint = format!("see `regrow logs --app {}`", deploy.name);
+        let hint = format!("see `regrow logs --app {}`", deploy.shown_name());
         let problem = Problem::warning(ProblemKind::Site, Ref::new(Kind::Route, route), title, reason);
         problem.with_hint(hint).critical_if(deploy.wanted.preview_of.is_none())
     });

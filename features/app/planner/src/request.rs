@@ -75,7 +75,7 @@ pub enum Request {
         /// Why another one failed.
         error: Option<String>,
     },
-    /// An agent has requested the sites of these routes. The other routes do not fail.
+    /// An agent has requested the sites of these routes.
     Visited(BTreeMap<Name, SiteResult>),
     /// The files on a node have changed.
     CheckedOut(Name, Checkout),
@@ -127,7 +127,7 @@ impl Request {
                 }
                 edit.state.status_error = error.as_deref().map(shortened);
             }
-            Request::Visited(results) => edit.state.failing_sites = sites::still_failing(&state.failing_sites, results),
+            Request::Visited(results) => sites::record(&mut edit.state.failing_sites, deploy.current(), results),
             Request::CheckedOut(node, checkout) => {
                 edit.recorded.changes.push(Change::Put(Record::Checkout(name.clone(), node.clone(), checkout.clone())));
             }

@@ -30,20 +30,16 @@ pub enum SiteResult {
     Unknown,
 }
 
-/// The sites that fail after new requests, each with its error.
-pub(super) fn still_failing(
-    before: &BTreeMap<Name, String>,
-    results: &BTreeMap<Name, SiteResult>,
-) -> BTreeMap<Name, String> {
-    let failing = results.iter().filter_map(|(route, result)| {
-        let error = match result {
-            SiteResult::Works => return None,
-            SiteResult::Fails(error) => error,
-            SiteResult::Unknown => before.get(route)?,
-        };
-        Some((route.clone(), error.clone()))
-    });
-    failing.collect()
+/// Brings the failing sites up to date. Only a request that works, or the removal of its route, ends a failure.
+pub(super) fn record(failing: &mut BTreeMap<Name, String>, release: &Release, results: &BTreeMap<Name, SiteResult>) {
+    for (route, result) in results {
+        match result {
+            SiteResult::Works => _ = failing.remove(route),
+            SiteResult::Fails(error) => _ = failing.insert(route.clone(), error.clone()),
+            SiteResult::Unknown => {}
+        }
+    }
+    failing.retain(|route, _| release.objects.contains_key(&Ref::new(Kind::Route, route)));
 }
 
 /// The request for the first page of a route, as a visitor sends it. `None`: the route serves no web pages.

@@ -62,7 +62,10 @@ pub(crate) async fn visit(agent: &Agent, app: Name, sites: Sites) -> Result<Vec<
     let (responses, results): (Vec<_>, Vec<_>) =
         join_all(visits.into_iter().map(Visit::make)).await.into_iter().unzip();
     let results = responses.iter().map(|response| response.route.clone()).zip(results).collect();
-    agent.command(Command::Deploy(app, Box::new(Request::Visited(results)))).await?;
+    // The caller needs the responses also without the store.
+    if let Err(error) = agent.command(Command::Deploy(app.clone(), Box::new(Request::Visited(results)))).await {
+        tracing::warn!("cannot record whether the sites of {app} work: {error}");
+    }
     Ok(responses)
 }
 

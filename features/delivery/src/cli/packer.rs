@@ -186,11 +186,11 @@ impl Packer {
                 say(format!("{error}\nThe pinned Packer takes it."));
                 packer.exec(&root, &arguments).into()
             }
-            Err(failure) if failure.code == regrow_client::exit::Code::NotFound => Failure::usage(format!(
-                "{error}\n  {}\n  to let Packer take it, add:\n\n{PINNED_PACKER}",
-                failure.to_string()
-            )),
-            Err(failure) => Failure::usage(format!("{error}\n  Packer cannot take it: {}", failure)),
+            Err(failure) if failure.code == regrow_client::exit::Code::NotFound => {
+                let hint = format!("to let Packer take it, add:\n\n{PINNED_PACKER}");
+                Failure::usage(format!("{error}\n  {failure}")).with_hint(hint)
+            }
+            Err(failure) => Failure::usage(format!("{error}\n  Packer cannot take it: {failure}")),
         }
     }
 }

@@ -138,9 +138,7 @@ impl Logs {
         let wrong = "is not the name of an instance, such as web-0, or of a group; `regrow status` lists them";
         let name = Name::new(name).map_err(|_| Failure::usage(format!("`{name}` {wrong}")))?;
         self.show(&target.client()?, &name).await.map_err(|failure| match failure.code {
-            Code::NotFound if name.as_str() == "load" => {
-                Failure::new(failure.code, failure.to_string()).with_hint(how_to_load)
-            }
+            Code::NotFound if name.as_str() == "load" => failure.with_hint(how_to_load),
             _ => failure,
         })
     }

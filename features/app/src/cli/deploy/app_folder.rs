@@ -260,12 +260,10 @@ impl<'a> AppFolder<'a> {
         let find =
             |source: &regrow_detect::Source<'_>| regrow_detect::sqlite::only_database_of_django(source).map(plain);
         let Some(settings) = files.detect(self.member(), find) else { return Ok(()) };
-        Err(Failure::usage(format!("{settings} has only SQLite, so the app would not use its PostgreSQL")).with_hint(
-            format!(
-                "add the packages dj-database-url and psycopg[binary], and end the file with these lines:\n    \
-             import dj_database_url\n    DATABASES = {{\"default\": dj_database_url.config()}}"
-            ),
-        ))
+        let hint = "add the packages dj-database-url and psycopg[binary], and end the file with these lines:\n    \
+                    import dj_database_url\n    DATABASES = {\"default\": dj_database_url.config()}";
+        Err(Failure::usage(format!("{settings} has only SQLite, so the app would not use its PostgreSQL"))
+            .with_hint(hint))
     }
 
     /// A forgotten `--file` must not replace all services of a Compose file by one.

@@ -1,6 +1,6 @@
 //! The three calls that every provider has, and the search for the zone of a domain.
 
-use super::call;
+use super::call::{CALL_MAX, call};
 use super::cloudflare::Cloudflare;
 use super::digitalocean::DigitalOcean;
 use super::error::{ApiError, ProviderError};
@@ -27,8 +27,12 @@ impl Api {
         let explain = |error: ApiError| error.of(settings.provider, name, token);
         let key = settings.key.as_deref().unwrap_or_default();
         Ok(match settings.provider {
-            DnsProvider::Cloudflare => Api::Cloudflare(call(|| Cloudflare::find(token, name)).await.map_err(explain)?),
-            DnsProvider::Route53 => Api::Route53(call(|| Route53::find(key, token, name)).await.map_err(explain)?),
+            DnsProvider::Cloudflare => {
+                Api::Cloudflare(call(CALL_MAX, || Cloudflare::find(token, name)).await.map_err(explain)?)
+            }
+            DnsProvider::Route53 => {
+                Api::Route53(call(CALL_MAX, || Route53::find(key, token, name)).await.map_err(explain)?)
+            }
             DnsProvider::DigitalOcean => Api::DigitalOcean(DigitalOcean::new(token, zone_of(settings, domain).await?)),
             DnsProvider::Hetzner => Api::Hetzner(Hetzner::new(token, zone_of(settings, domain).await?)),
             DnsProvider::Rfc2136 => {

@@ -5,6 +5,7 @@ use super::json_api::JsonApi;
 use super::record::{Record, RecordType, possible_zones};
 use regrow_text::Secret;
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use serde_json::json;
 
 const URL: &str = "https://api.cloudflare.com/client/v4";
@@ -63,7 +64,7 @@ impl Cloudflare {
         for record in records.iter().filter(|record| !present.iter().any(|listed| listed.is(kind, record))) {
             let content = record.in_zone_file();
             let body = json!({"name": name, "type": kind.as_str(), "content": content, "ttl": ttl, "proxied": proxied});
-            self.api.post(&self.records_path, body).await?;
+            self.api.post::<IgnoredAny>(&self.records_path, body).await?;
         }
         Ok(())
     }

@@ -5,6 +5,7 @@ use super::json_api::JsonApi;
 use super::record::{Record, RecordType, relative_name};
 use regrow_text::Secret;
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use serde_json::json;
 
 const URL: &str = "https://api.digitalocean.com/v2";
@@ -45,7 +46,7 @@ impl DigitalOcean {
         let name = relative_name(name, &self.zone);
         for record in records.iter().filter(|record| !present.contains(record)) {
             let body = json!({"name": name, "type": kind.as_str(), "data": record.plain(), "ttl": ttl});
-            self.api.post(&self.records_path, body).await?;
+            self.api.post::<IgnoredAny>(&self.records_path, body).await?;
         }
         Ok(())
     }

@@ -1,6 +1,5 @@
 //! Why a provider's records cannot be read or changed.
 
-use super::CALL_MAX;
 use crate::client::resolver::LookupError;
 use regrow_model::spec::DnsProvider;
 use regrow_node::secrets::Mask;
@@ -34,10 +33,12 @@ pub(crate) enum ProviderError {
     Unauthorized(DnsProvider),
     #[error("{} has no zone {}; list its zones in `proxy.dns.zones`", .0.title(), .1)]
     UnknownZone(DnsProvider, String),
+    #[error("Route 53 has several public zones of the same name for it; delete those that its registrar does not name")]
+    AmbiguousZone,
     #[error("it has a routing policy at Route 53, such as weights; Regrow changes only simple records")]
     RoutingPolicy,
-    #[error("{} has not responded in {} s: it is down, or it throttles", .0.title(), CALL_MAX.as_secs())]
-    Timeout(DnsProvider),
+    #[error("{} has not responded in {} s: it is down, or it throttles", .0.title(), .1.as_secs())]
+    Timeout(DnsProvider, Duration),
     #[error("{} has accepted a change, but does not show it; is the name delegated to another zone?", .0.title())]
     NotApplied(DnsProvider),
     #[error("the request to {} has failed ({}); if that lasts, check `proxy.dns`", .0.title(), .1)]
@@ -53,7 +54,8 @@ pub(super) enum ApiError {
     Refused,
     RoutingPolicy,
     Throttled { response: String, retry_after: Option<Duration> },
-    Timeout,
+    Timeout(Duration),
+    AmbiguousZone,
     Failed(String),
 }
 
@@ -70,7 +72,8 @@ impl ApiError {
             ApiError::WrongKey => ProviderError::WrongKey,
             ApiError::Refused => ProviderError::Refused,
             ApiError::RoutingPolicy => ProviderError::RoutingPolicy,
-            ApiError::Timeout => ProviderError::Timeout(provider),
+            ApiError::Timeout(limit) => ProviderError::Timeout(provider, limit),
+            ApiError::AmbiguousZone => ProviderError::AmbiguousZone,
             ApiError::Throttled { response: text, .. } | ApiError::Failed(text) => {
                 let masked = Mask::new([token]).masked(text);
                 ProviderError::Failed(provider, regrow_http::response::cut(&masked))

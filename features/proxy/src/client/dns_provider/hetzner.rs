@@ -6,8 +6,10 @@ use super::record::{Record, RecordType, relative_name};
 use regrow_text::Secret;
 use serde::Deserialize;
 use serde_json::{Value, json};
+use std::time::Duration;
 
 const URL: &str = "https://api.hetzner.cloud/v1";
+const ACTION_POLL: Duration = Duration::from_secs(1);
 
 pub(super) struct Hetzner {
     pub(super) zone: String,
@@ -27,6 +29,31 @@ struct RecordSet {
 #[derive(Deserialize)]
 struct ListedRecord {
     value: String,
+}
+
+#[derive(Deserialize)]
+struct ActionResponse {
+    action: Action,
+}
+
+#[derive(Deserialize)]
+struct Action {
+    id: u64,
+    status: ActionStatus,
+    error: Option<ActionError>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum ActionStatus {
+    Running,
+    Success,
+    Error,
+}
+
+#[derive(Deserialize)]
+struct ActionError {
+    message: String,
 }
 
 impl Hetzner {
@@ -59,10 +86,20 @@ impl Hetzner {
         self.act(name, kind, "change_ttl", json!({"ttl": ttl})).await
     }
 
+    /// Starts an action, and waits for its end: Hetzner carries it out after the response. The caller bounds the time.
     async fn act(&self, name: &str, kind: RecordType, action: &str, body: Value) -> Result<(), ApiError> {
         let name = relative_name(name, &self.zone);
         let path = format!("zones/{}/rrsets/{name}/{}/actions/{action}", self.zone, kind.as_str());
-        self.api.post(&path, body).await
+        let mut response: ActionResponse = self.api.post(&path, body).await?;
+        loop {
+            let Action { id, status, error } = response.action;
+            match status {
+                ActionStatus::Success => return Ok(()),
+                ActionStatus::Error => return Err(ApiError::Failed(error.map_or_default(|error| error.message))),
+                ActionStatus::Running => tokio::time::sleep(ACTION_POLL).await,
+            }
+            response = self.api.get(&format!("zones/actions/{id}")).await?;
+        }
     }
 }
 

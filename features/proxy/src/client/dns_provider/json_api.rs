@@ -27,8 +27,9 @@ impl JsonApi {
         serde_json::from_slice(&body).map_err(ApiError::failed)
     }
 
-    pub(super) async fn post(&self, path: &str, body: Value) -> Result<(), ApiError> {
-        self.send("POST", path, body.to_string().into_bytes()).await.map(drop)
+    pub(super) async fn post<T: DeserializeOwned>(&self, path: &str, body: Value) -> Result<T, ApiError> {
+        let body = self.send("POST", path, body.to_string().into_bytes()).await?;
+        serde_json::from_slice(&body).map_err(ApiError::failed)
     }
 
     pub(super) async fn delete(&self, path: &str) -> Result<(), ApiError> {

@@ -1,6 +1,7 @@
 //! The records of one name at the provider of `proxy.dns`.
 
 mod api;
+mod call;
 mod cloudflare;
 mod digitalocean;
 mod error;
@@ -13,6 +14,7 @@ mod route53;
 pub(crate) use error::ProviderError;
 
 use api::Api;
+use call::{CALL_MAX, call};
 use error::ApiError;
 use record::{Record, RecordType};
 use regrow_agent::Agent;
@@ -24,10 +26,8 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
-/// Longest time for one call, with the pauses that a throttling provider asks for.
-const CALL_MAX: Duration = Duration::from_secs(20);
-const THROTTLED_RETRIES: u32 = 3;
-const THROTTLED_PAUSE: Duration = Duration::from_secs(1);
+/// A change at Hetzner is up to two actions, and each can take many seconds.
+const HETZNER_CALL_MAX: Duration = Duration::from_secs(90);
 const CONFIRM_TRIES: u32 = 10;
 const CONFIRM_PAUSE: Duration = Duration::from_secs(1);
 
@@ -123,9 +123,9 @@ impl Zone {
         self.remove(name, RecordType::Txt, &[Record::Text(text.to_owned())]).await
     }
 
-    /// Hetzner carries a change out after its response, and a name server accepts records that a delegation hides.
+    /// A name server accepts records that a delegation hides.
     async fn confirm(&self, domain: &Domain, is_done: impl Fn(&BTreeSet<IpAddr>) -> bool) -> Result<(), ProviderError> {
-        if !matches!(self.provider, DnsProvider::Hetzner | DnsProvider::Rfc2136) {
+        if self.provider != DnsProvider::Rfc2136 {
             return Ok(());
         }
         for _ in 0..CONFIRM_TRIES {
@@ -149,26 +149,9 @@ impl Zone {
     where
         F: Future<Output = Result<T, ApiError>>,
     {
-        call(request).await.map_err(|error| error.of(self.provider, self.api.zone(), &self.token))
+        let limit = if self.provider == DnsProvider::Hetzner { HETZNER_CALL_MAX } else { CALL_MAX };
+        call(limit, request).await.map_err(|error| error.of(self.provider, self.api.zone(), &self.token))
     }
-}
-
-/// Repeats a request that the provider throttles. Every request has the same effect when it is repeated.
-async fn call<T, F>(request: impl Fn() -> F) -> Result<T, ApiError>
-where
-    F: Future<Output = Result<T, ApiError>>,
-{
-    let tries = async move {
-        for _ in 0..THROTTLED_RETRIES {
-            let pause = match request().await {
-                Err(ApiError::Throttled { retry_after, .. }) => retry_after.unwrap_or(THROTTLED_PAUSE),
-                result => return result,
-            };
-            tokio::time::sleep(pause).await;
-        }
-        request().await
-    };
-    tokio::time::timeout(CALL_MAX, tries).await.unwrap_or(Err(ApiError::Timeout))
 }
 
 fn by_type(addresses: &BTreeSet<IpAddr>) -> Vec<(RecordType, Vec<Record>)> {

@@ -31,10 +31,13 @@ impl Route53 {
             // The list starts at this name, and goes on with other zones.
             let listing = route53::get(&keys, "hostedzonesbyname", &[("dnsname", zone)]).await?;
             let is_wanted = |it: &&Element| has_name(it, zone) && it.text("Config/PrivateZone") != Some("true");
-            if let Some(id) = listing.items("HostedZones").find(is_wanted).and_then(|it| it.text("Id")) {
-                let sets_path = format!("hostedzone/{}/rrset", id.trim_start_matches("/hostedzone/"));
-                return Ok(Route53 { zone: zone.to_owned(), keys, sets_path });
-            }
+            let ids = Vec::from_iter(listing.items("HostedZones").filter(is_wanted).filter_map(|it| it.text("Id")));
+            let id = match ids[..] {
+                [] => continue,
+                [only] => only.trim_start_matches("/hostedzone/"),
+                _ => return Err(ApiError::AmbiguousZone),
+            };
+            return Ok(Route53 { zone: zone.to_owned(), keys, sets_path: format!("hostedzone/{id}/rrset") });
         }
         Err(ApiError::NotFound)
     }
