@@ -15,12 +15,14 @@ sub row {
     return (<$database>)[-1] =~ s/\n//r;
 }
 
+my $is_broken;
 while (my $client = $listener->accept) {
     my $request = <$client> or next;
     while (<$client>) { last if /^\r?$/ }
     my @row = $ENV{DATABASE} ? row() : ();
     my $status = $ENV{STATUS} // (@row && !$row[0] ? 500 : 200);
-    $status = 500 if time < ($ENV{HEALTHY_AT} // 0);
+    $is_broken = $1 eq 'break' if $request =~ m{^GET /(break|repair) };
+    $status = 500 if $is_broken;
     my $body = join ' ', $version, $ENV{GREETING} // '-', @row;
     my $location = $status =~ /^30/ ? "Location: https://shop.test/\r\n" : '';
     print $client "HTTP/1.0 $status Status\r\n${location}Content-Length: ", length $body, "\r\n\r\n$body";

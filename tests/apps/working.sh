@@ -48,10 +48,13 @@ has 'rolled back.*perl7' exits 1 deploy
 # The slot of the failed instance is removed after the verdict.
 soon is "$web" group_pids shop-web
 
-echo "--- a site that recovers without a release is healthy again"
-sed -i 's/perl7,/perl,/; s/environment: {[^ ]* "[^"]*"}, //; s/shop/late/g' shop/regrow.yaml
-mv shop late
-echo "HEALTHY_AT=$((EPOCHSECONDS + 20))" >late.env
-has 'responds with status 500' exits 1 regrow deploy -C late --env-file late.env
-has 'late  degraded' regrow status --app late
-soon has 'late  healthy' regrow status --app late
+echo "--- a site that breaks and recovers without a release"
+sed -i 's/perl7,/perl,/; s/environment: {[^ ]* "[^"]*"}, //' shop/regrow.yaml
+deploy
+get https://shop.test/break
+breaks() { get https://shop.test && has 'shop  degraded.*status 500' regrow status --app shop; }
+# The traffic is read once a minute.
+soon breaks || soon breaks
+has '1 healthy. +broken' regrow route ls
+get https://shop.test/repair
+soon has 'shop  healthy' regrow status --app shop

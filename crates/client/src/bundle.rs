@@ -155,7 +155,7 @@ pub fn template_sources(spec: &Spec, root: &Path) -> Result<BTreeMap<String, Str
             // With its line ends unchanged, because they are part of the output.
             let text = sized(&path, limits::TEMPLATE_SOURCE_BYTES_MAX)
                 .and_then(|()| regrow_text::read_exact(&path).map_err(Failure::usage))
-                .map_err(|failure| Failure::usage(format!("templates.{name}: source: {}", failure)))?;
+                .map_err(|failure| Failure::usage(format!("templates.{name}: source: {failure}")))?;
             sources.insert(source.clone(), text);
         }
     }

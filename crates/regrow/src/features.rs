@@ -4,6 +4,7 @@ use regrow_agent::config::Settings;
 use regrow_agent::{Feature, ListeningAgent, Runtime, Setup};
 use regrow_client::exit::Failure;
 use regrow_client::target::Target;
+use std::sync::Arc;
 
 /// The commands of features that the client lacks. `cli::everyday` has the others.
 #[derive(clap::Subcommand)]
@@ -82,6 +83,7 @@ pub(crate) async fn start(setup: &mut Setup) -> Result<Vec<Feature>, Failure> {
     let (logs, archive) = regrow_logs::tasks::start(agent)?;
     let (network, routing) = regrow_network::start(agent);
     let (routes, proxy) = regrow_proxy::start(agent, routing);
+    let erring = erring_routes(proxy.clone());
     let mut features = vec![logs, network, routes, regrow_ec2::watch_notices(agent)];
     // A worker passes the requests for these on to a control node.
     if let Some(store) = setup.direct.clone() {
@@ -104,11 +106,19 @@ pub(crate) async fn start(setup: &mut Setup) -> Result<Vec<Feature>, Failure> {
         regrow_consul::start(setup).await,
         regrow_cluster::start(setup),
         regrow_git::start(&repositories),
-        regrow_app::start(apps, repositories),
+        regrow_app::start(apps, repositories, erring),
         regrow_shell::start(agent),
         regrow_programs::start(agent),
         regrow_backup::start(agent),
         regrow_database::start(setup),
     ]);
     Ok(features)
+}
+
+/// Apps learn from the proxies' traffic which of their sites need a look.
+fn erring_routes(proxy: Arc<regrow_proxy::Proxy>) -> regrow_app::tasks::sites::ErringRoutes {
+    Arc::new(move || {
+        let proxy = proxy.clone();
+        Box::pin(async move { Ok(proxy.traffic().await?.erring_routes()) })
+    })
 }

@@ -1,6 +1,7 @@
 //! The part of this feature that runs in an agent.
 
 use crate::context::{Context, Snapshot, Task};
+use crate::tasks::sites::ErringRoutes;
 use crate::{api, doctor, tasks, wire};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
@@ -40,7 +41,7 @@ pub trait GitSource: Send + Sync {
 }
 
 /// Starts the apps.
-pub fn start(context: Arc<Context>, git: Arc<dyn GitSource>) -> Feature {
+pub fn start(context: Arc<Context>, git: Arc<dyn GitSource>, erring: ErringRoutes) -> Feature {
     let backend = api::http::Backend { deploys: context.clone(), git: git.clone(), agent: context.agent.clone() };
     context.all_blobs().for_each(|blobs| blobs.remove_incoming());
     context.layers.remove_incoming();
@@ -57,7 +58,7 @@ pub fn start(context: Arc<Context>, git: Arc<dyn GitSource>) -> Feature {
             regrow_agent::Task::new("unused-variables", context.agent.clone(), tasks::variables::run)
                 .every(tasks::variables::PERIOD)
                 .on_leader(),
-            regrow_agent::Task::new("failing-sites", context.agent.clone(), tasks::sites::run)
+            regrow_agent::Task::new("failing-sites", (context.agent.clone(), erring), tasks::sites::run)
                 .every(tasks::sites::PERIOD)
                 .on_leader(),
             regrow_agent::Task::new("disk-reserve", context.clone(), tasks::disk_reserve::run)

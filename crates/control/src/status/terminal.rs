@@ -16,9 +16,8 @@ impl Paint {
         let text = format!("{state:<width$}");
         match state {
             "healthy" | "loaded" | "current" | "serving" => self.paint("32", &text),
-            "failing" | "backing off" | "exited" | "refused" | "degraded" | "failed" | "lost" | "unreachable" => {
-                self.paint("31", &text)
-            }
+            "failing" | "broken" | "backing off" | "exited" | "refused" | "degraded" | "failed" | "lost"
+            | "unreachable" => self.paint("31", &text),
             _ => self.paint("33", &text),
         }
     }

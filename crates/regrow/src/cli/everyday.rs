@@ -68,7 +68,7 @@ impl Command {
                     (Err(failure), Some(name)) if failure.code == Code::NotFound => ChosenApp::Removed(name),
                     (Err(failure), None) if failure.code == Code::NotFound => {
                         let hint = "for the backups of a removed app, add `--app NAME`";
-                        return Err(Failure::new(failure.code, failure).with_hint(hint));
+                        return Err(failure.with_hint(hint));
                     }
                     (Err(failure), _) => return Err(failure),
                 };

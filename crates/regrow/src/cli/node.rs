@@ -230,7 +230,7 @@ async fn plan_data_move(client: &Client, name: &Name, with_data: bool) -> Result
 }
 
 fn not_drained(name: &Name, failure: &Failure) -> Failure {
-    Failure::new(failure.code, failure).with_hint(format!("node {name} keeps its other instances"))
+    failure.clone().with_hint(format!("node {name} keeps its other instances"))
 }
 
 /// The effects of a drain on the instances that do not move with their data.

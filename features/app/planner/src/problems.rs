@@ -28,8 +28,8 @@ fn of_release(deploy: Deploy<'_>, now: Time) -> Option<Problem> {
 
 fn of_sites(deploy: Deploy<'_>) -> Vec<Problem> {
     let view = deploy.view;
-    // An app with the size 0 gets no request that could end the failure.
-    let has_endpoints = |service| view.endpoints.get(service).is_some_and(|endpoints| !endpoints.is_empty());
+    // Without a healthy instance the group has the problem, or it has the size 0.
+    let has_endpoints = |service| view.healthy(service).next().is_some();
     let serves = |name| {
         let route = view.routes.get(name).map(|route| &route.spec);
         route.is_some_and(|route| route.maintenance.is_none() && route.service.as_ref().is_some_and(has_endpoints))
@@ -37,9 +37,8 @@ fn of_sites(deploy: Deploy<'_>) -> Vec<Problem> {
     let failing = deploy.state.failing_sites.iter().filter(|(route, _)| serves(*route));
     let problems = failing.map(|(route, reason)| {
         let title = format!("The site of route {route} does not work");
-        let hint = format!("see `regrow logs --app {}`", deploy.shown_name());
         let problem = Problem::warning(ProblemKind::Site, Ref::new(Kind::Route, route), title, reason);
-        problem.with_hint(hint).critical_if(deploy.wanted.preview_of.is_none())
+        problem.critical_if(deploy.wanted.preview_of.is_none())
     });
     problems.collect()
 }

@@ -1,6 +1,6 @@
 //! Requests the first page of an app's sites, before and after a release.
 
-use crate::wire::SiteResponse;
+use crate::wire::{BAD_REQUEST_ADVICE, SiteResponse};
 use futures_util::future::join_all;
 use regrow_agent::Agent;
 use regrow_api::AgentError;
@@ -13,17 +13,17 @@ use regrow_model::spec::CheckKind;
 use regrow_model::{Name, View};
 use regrow_node::{SiteError, visit_site};
 use regrow_scheduler::proxies;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 const TIMEOUT: Duration = Duration::from_secs(8);
 const BAD_REQUEST: u16 = 400;
 
 /// The sites of an app that get a request.
-#[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Sites {
     All,
-    Failing,
+    /// Those of these routes.
+    Of(BTreeSet<Name>),
 }
 
 /// A request through a proxy.
@@ -81,8 +81,11 @@ impl Visit {
         let result = match &response {
             // An API with a check of its own may refuse a request without parameters.
             Ok(BAD_REQUEST) if !is_only_evidence => SiteResult::Works,
+            Ok(BAD_REQUEST) => {
+                SiteResult::Fails(format!("its first page responds with status 400; {BAD_REQUEST_ADVICE}"))
+            }
             Ok(status) if SiteRequest::is_error(*status) => {
-                SiteResult::Fails(format!("its first page responds with status {status}"))
+                SiteResult::Fails(format!("its first page responds with status {status}; see `regrow logs`"))
             }
             Ok(_) => SiteResult::Works,
             Err(error @ SiteError::EndlessRedirect) => SiteResult::Fails(error.to_string()),
@@ -95,14 +98,16 @@ impl Visit {
 
 /// `None`: the app is gone, or no node runs a proxy.
 fn visits(view: &View, app: &Name, this_node: &Name, sites: Sites) -> Option<Vec<Visit>> {
-    let app = App::of(view, app)?;
-    let release = app.current();
+    let release = App::of(view, app)?.current();
     let settings = view.cluster.as_ref().map(|cluster| cluster.proxy.clone()).unwrap_or_default();
     let mut nodes = [this_node].into_iter().chain(view.nodes.keys());
     let node = view.nodes.get(nodes.find(|node| proxies::runs_proxy(view, node) && !view.is_unreachable(node))?)?;
     let fixed = settings.address.filter(|address| !address.is_unspecified());
     let address = fixed.map_or_else(|| node.address.clone(), |address| address.to_string());
-    let is_wanted = |name: &Name| sites == Sites::All || app.state.failing_sites.contains_key(name);
+    let is_wanted = |name: &Name| match &sites {
+        Sites::All => true,
+        Sites::Of(routes) => routes.contains(name),
+    };
     let routes = release.routes().filter(|(name, route)| is_wanted(name) && route.maintenance.is_none());
     let visits = routes.filter_map(|(name, route)| {
         let service =

@@ -6,7 +6,7 @@ pub(crate) mod cleanup;
 pub(crate) mod disk_reserve;
 mod images;
 pub mod server_build;
-pub(crate) mod sites;
+pub mod sites;
 pub(crate) mod uploads;
 pub(crate) mod variables;
 pub(crate) mod written;

@@ -42,7 +42,7 @@ impl Release {
         }
         let index = self.index.get_or_init(|| self.read_index()).await;
         let hint = "--release names another URL or folder";
-        index.as_ref().map(Some).map_err(|failure| Failure::new(failure.code, failure).with_hint(hint))
+        index.as_ref().map(Some).map_err(|failure| failure.clone().with_hint(hint))
     }
 
     /// The path of a file of the release, which has the checksum that the index lists.

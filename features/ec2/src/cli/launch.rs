@@ -59,7 +59,7 @@ impl Launch {
             // Another launch can have taken the last address meanwhile.
             let held = claim.claim(agent).await.map_err(|failure| {
                 let advice = format!("{name} keeps running without an address: repeat the request, or terminate it");
-                Failure::new(failure.code, failure).with_hint(advice)
+                failure.with_hint(advice)
             })?;
             machine.public_address = Some(held.address.to_string());
         }

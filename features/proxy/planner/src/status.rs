@@ -2,9 +2,10 @@
 
 use super::certificate::{Issuers, covering_wildcard, issuers, served_certificate};
 use super::version;
+use regrow_model::app::owner;
 use regrow_model::proxy::Issuer;
 use regrow_model::spec::{Proxy, Route};
-use regrow_model::{Domain, Name, Time, View};
+use regrow_model::{Domain, Kind, Name, Ref, Time, View};
 use regrow_scheduler::proxies::{has_links, proxy_nodes, runs_proxy, settings};
 use regrow_scheduler::registry::in_rotation;
 use schemars::JsonSchema;
@@ -50,6 +51,8 @@ pub enum RouteState {
     Maintenance,
     /// It has problems.
     Failing,
+    /// It has healthy instances, but their first page is an error.
+    Broken,
 }
 
 /// The certificate of a domain.
@@ -88,6 +91,7 @@ impl RouteState {
             RouteState::Empty => "empty",
             RouteState::Maintenance => "maintenance",
             RouteState::Failing => "failing",
+            RouteState::Broken => "broken",
         }
     }
 }
@@ -172,6 +176,8 @@ pub fn statuses(view: &View) -> Vec<RouteStatus> {
             RouteState::Maintenance
         } else if route.service.is_some() && endpoints == 0 {
             RouteState::Empty
+        } else if has_failing_site(view, name) {
+            RouteState::Broken
         } else {
             RouteState::Serving
         };
@@ -222,6 +228,11 @@ pub(crate) fn only_awaits_dns(view: &View, name: &Name) -> bool {
     awaited > 0
         && awaited == failures(view, name).len()
         && all_domains.any(|domain| served_certificate(view, domain).is_some())
+}
+
+fn has_failing_site(view: &View, route: &Name) -> bool {
+    let app = owner(view, &Ref::new(Kind::Route, route));
+    app.and_then(|app| view.app_states.get(app)).is_some_and(|state| state.failing_sites.contains_key(route))
 }
 
 fn urls(proxy: &Proxy, route: &Route) -> Vec<String> {

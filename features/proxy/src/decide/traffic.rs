@@ -12,6 +12,8 @@ use std::ops::AddAssign;
 
 /// The minutes that [`Series::recent`] sums up.
 pub const RECENT_MINUTES: u64 = 5;
+/// The minutes that [`Traffic::erring_routes`] judges: the one that has just begun, and a whole one.
+const ERRING_MINUTES: u64 = 2;
 /// The minutes that are kept of a route.
 const KEPT_MINUTES: u64 = 60;
 
@@ -123,6 +125,16 @@ impl Series {
 }
 
 impl Traffic {
+    /// The routes that have responded to most of their latest requests with errors.
+    pub fn erring_routes(&self) -> BTreeSet<Name> {
+        let is_erring = |route: &RouteTraffic| {
+            let mut sum = Counts::default();
+            route.all.last(ERRING_MINUTES, self.at).for_each(|counts| sum += &counts);
+            sum.errors * 2 > sum.requests
+        };
+        self.routes.iter().filter(|(_, route)| is_erring(route)).map(|(name, _)| name.clone()).collect()
+    }
+
     pub(crate) fn add(&mut self, other: Traffic) {
         for (name, other) in other.routes {
             let route = self.routes.entry(name).or_default();

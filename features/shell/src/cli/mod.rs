@@ -63,7 +63,7 @@ impl Shell {
     pub async fn run(self, target: &Target) -> Result<(), Failure> {
         let (group, start) = self.start()?;
         let code = attach(target, &group, start).await.unwrap_or_else(|failure| {
-            say(format!("regrow: {}", failure));
+            say(format!("regrow: {failure}"));
             OWN_FAILURE
         });
         std::process::exit(code.into())

@@ -4,7 +4,7 @@ use super::output::CommandOutput;
 use super::sandbox_hint;
 use super::{POLL, STALL_MAX, Steps, get};
 use crate::cli::{choice, git};
-use crate::wire::{Amended, AppDetails, NewChange, Queued, SiteResponse};
+use crate::wire::{Amended, AppDetails, BAD_REQUEST_ADVICE, NewChange, Queued, SiteResponse};
 use regrow_app_planner::{AppError, DeployDetails, Health, Progress, Step};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, print, print_json, say};
@@ -24,8 +24,6 @@ const OWN_WRITE_WAIT_MAX: Duration = Duration::from_secs(60);
 /// How long a new domain may take to get its certificate.
 const CERTIFICATE_WAIT_MAX: Duration = Duration::from_secs(60);
 
-const BAD_REQUEST_ADVICE: &str = "if it is a Django app, add the domain to ALLOWED_HOSTS, and check that DEBUG is off. \
-    If that response is intended, give the group a `check`";
 /// How long a site may respond that its app is not there yet, as a front server in a container does.
 const GATEWAY_WAIT_MAX: Duration = Duration::from_secs(30);
 

@@ -95,9 +95,7 @@ impl Destination {
                     break;
                 }
                 Err(failure) if members.is_empty() => {
-                    return Err(
-                        Failure::new(failure.code, failure).with_hint("to found a new cluster, add --cluster NAME")
-                    );
+                    return Err(failure.with_hint("to found a new cluster, add --cluster NAME"));
                 }
                 Err(_) => {}
             }

@@ -18,7 +18,7 @@ pub(super) async fn turn_on(control_node: &RemoteMachine) -> Result<(), Failure>
     let accepted: Result<(), _> = client.post("/api/network/default", &()).await;
     accepted.map_err(|failure| {
         let warning = "until then, strangers reach the ports of apps; to accept that, add --no-private-network";
-        Failure::new(failure.code, format!("{}\n  {warning}", failure))
+        failure.with_hint(warning)
     })?;
     if until_connected(&client).await? == 0 {
         say("The cluster's spec keeps it off. To change that, add `network: {private: true}`.");

@@ -78,7 +78,7 @@ pub(super) async fn plan(
 
 /// Downloads and verifies all that the candidates need.
 pub(super) async fn fetch(candidates: &[Candidate], packages: &Packages) -> Result<(), Failure> {
-    let unchanged = |failure: Failure| Failure::new(failure.code, failure).with_hint("nothing was changed");
+    let unchanged = |failure: Failure| failure.with_hint("nothing was changed");
     for candidate in candidates {
         if candidate.plan.installs {
             packages.fetch(&candidate.package).await.map_err(unchanged)?;

@@ -97,7 +97,7 @@ pub(super) fn state(route: &RouteStatus) -> Html {
     let tone = match route.state {
         RouteState::Serving => Tone::Good,
         RouteState::Starting | RouteState::Maintenance => Tone::Warning,
-        RouteState::Empty | RouteState::Failing => Tone::Bad,
+        RouteState::Empty | RouteState::Failing | RouteState::Broken => Tone::Bad,
     };
     badge(tone, route.state.as_str())
 }

@@ -274,7 +274,7 @@ impl Restore {
         };
         retry(self.wait, is_healthy).await.map_err(|failure| {
             let hint = "the cluster and its data are restored, and `regrow status` says what is missing";
-            Failure::new(failure.code, failure).with_hint(hint)
+            failure.with_hint(hint)
         })
     }
 }
