@@ -50,7 +50,7 @@ soon is "$web" group_pids shop-web
 
 echo "--- a site that breaks and recovers without a release"
 sed -i 's/perl7,/perl,/; s/environment: {[^ ]* "[^"]*"}, //' shop/regrow.yaml
-deploy
+deploy --message repaired
 get https://shop.test/break
 breaks() { get https://shop.test && has 'shop  degraded.*status 500' regrow status --app shop; }
 # The traffic is read once a minute.

@@ -206,7 +206,11 @@ def start_spec(case: Case) -> str:
             stub.accept()[0].close()
             stub.close()
             return f"applied, and the agent calls the outside service ({reason})"
-        health = json.loads(regrow("status", "--wait", f"{WAIT_S}s", "--json"))["health"]
+        status = json.loads(regrow("status", "--wait", f"{WAIT_S}s", "--json"))
+        health = status["health"]
+        # No off-site target is in reach; tests/backups has real ones.
+        if "to: s3://" in spec and {problem["kind"] for problem in status.get("problems", [])} == {"backup"}:
+            health = status["health_of_spec"]
         if health != "healthy":
             raise Failure(f"the cluster is {health}")
         for section, words in COMMANDS.items():
