@@ -9,9 +9,9 @@ use std::process::ExitCode;
 pub struct Failure {
     /// The exit code.
     pub code: Code,
-    /// What failed, for which object, and why. Lines after the first have details.
+    /// The failed operation, its object and the cause. Lines after the first have details.
     pub message: String,
-    /// What to do about it, or in which state it has left things.
+    /// The suggested fix, or the state that the failure has left.
     pub hint: Option<String>,
 }
 
@@ -57,7 +57,7 @@ impl Failure {
         Failure { hint: Some(format!("{earlier}{hint}")), ..self }
     }
 
-    /// What failed and why, without details and hint.
+    /// The first line of the message.
     pub fn summary(&self) -> &str {
         self.message.lines().next().unwrap_or_default()
     }

@@ -2,7 +2,7 @@
 
 use crate::connection::Client;
 use crate::exit::{Code, Failure, say};
-use crate::wait::{Late, Wait};
+use crate::wait::{Wait, WaitTimeout};
 use regrow_api::wire::{Applied, NodeOrder};
 use regrow_control::status::{NodeStatus, Status};
 use regrow_model::{InstanceId, Name, Revision};
@@ -33,7 +33,7 @@ pub async fn until_empty(client: &Client, name: &Name, since: Revision, wait: Du
             return Ok(());
         }
         progress.show(&status, node);
-        waiting.pause(&progress.reason(name)).await.map_err(|Late| progress.late(name, wait))?;
+        waiting.pause(&progress.reason(name)).await.map_err(|WaitTimeout| progress.late(name, wait))?;
     }
 }
 
@@ -68,7 +68,7 @@ pub async fn until_gone(client: &Client, name: &Name, here: bool, wait: Duration
         };
         let Some(node) = status.nodes.iter().find(|node| node.name == *name) else { return Ok(()) };
         progress.show(&status, Some(node));
-        waiting.pause(&progress.reason(name)).await.map_err(|Late| progress.late(name, wait))?;
+        waiting.pause(&progress.reason(name)).await.map_err(|WaitTimeout| progress.late(name, wait))?;
     }
 }
 

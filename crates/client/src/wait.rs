@@ -27,7 +27,7 @@ pub struct Wait<'a> {
 
 /// The limit of a wait has passed.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Late;
+pub struct WaitTimeout;
 
 impl<'a> Wait<'a> {
     /// A wait that begins now.
@@ -57,10 +57,10 @@ impl<'a> Wait<'a> {
     }
 
     /// Sleeps until the next look. After a long silence it shows the `reason` of the wait.
-    pub async fn pause(&mut self, reason: &str) -> Result<(), Late> {
+    pub async fn pause(&mut self, reason: &str) -> Result<(), WaitTimeout> {
         let waited = self.began.elapsed();
         if waited >= self.limit {
-            return Err(Late);
+            return Err(WaitTimeout);
         }
         if self.shown_at.elapsed() >= SILENCE_MAX {
             if reason == self.shown {

@@ -20,7 +20,7 @@ pub struct Problem {
     pub title: String,
     /// The cause. It can quote a command line, a file, or the output of a program.
     pub reason: String,
-    /// What to do about it, unless the reason says that.
+    /// The suggested fix, unless the reason has it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hint: Option<String>,
 }
@@ -92,7 +92,7 @@ impl Problem {
         if is_critical { Problem { severity: ProblemSeverity::Critical, ..self } } else { self }
     }
 
-    /// Adds what to do about it.
+    /// Adds the suggested fix.
     pub fn with_hint(self, hint: impl Into<String>) -> Problem {
         Problem { hint: Some(hint.into()), ..self }
     }

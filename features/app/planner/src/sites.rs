@@ -19,7 +19,7 @@ pub struct Baseline {
     pub running: Option<(String, u16)>,
 }
 
-/// What a request through a proxy says about a site.
+/// The result of a request for a site's first page, through a proxy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SiteResult {
     /// Visitors get its first page, or a check of its own says that it works.

@@ -76,8 +76,8 @@ pub enum ProcfileError {
     NoWeb,
 }
 
-/// What the spec of an app with only a Dockerfile follows from.
-pub struct OwnImage<'a> {
+/// The image of an app that has only a Dockerfile. Its spec is derived from these settings.
+pub struct DockerfileImage<'a> {
     /// The settings of its build.
     pub build: &'a ImageBuild,
     /// The TCP ports of its `EXPOSE`.
@@ -127,7 +127,7 @@ impl DefaultSpec<'_> {
     }
 
     /// The spec with one group, `web`, of containers of this image.
-    pub fn of_dockerfile(&self, image: &OwnImage<'_>) -> Value {
+    pub fn of_dockerfile(&self, image: &DockerfileImage<'_>) -> Value {
         let port = image.exposed.iter().copied().filter(|port| ![22, 443].contains(port)).min().unwrap_or(PORT);
         let mut keys = json!({"provider": "docker", "image": ".", "init": !image.has_own_init, "port": port});
         if image.build.dockerfile.is_some() {

@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// So much of the end of a build's output is kept with its release.
 pub const BUILD_OUTPUT_BYTES_MAX: usize = 32 << 10;
 
-/// What to do about a site that responds with status 400.
+/// The advice for a site that responds with status 400.
 pub(crate) const BAD_REQUEST_ADVICE: &str = "if it is a Django app, add the domain to ALLOWED_HOSTS, and check that DEBUG is off. \
     If that response is intended, give the group a `check`";
 

@@ -7,7 +7,7 @@ use regrow_app_planner::DeployDetails;
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure};
 use regrow_client::target::Target;
-use regrow_client::wait::{Late, Wait};
+use regrow_client::wait::{Wait, WaitTimeout};
 use regrow_database_planner::DatabaseStatus;
 use regrow_model::database::DatabaseChange;
 use regrow_model::spec::Engine;
@@ -103,7 +103,8 @@ impl<'a> SelectedDatabase<'a> {
                 return Ok(());
             }
             let group = &self.status.group;
-            let late = |Late| Failure::new(Code::TimedOut, format!("{group} does not serve yet: see `regrow status`"));
+            let late =
+                |WaitTimeout| Failure::new(Code::TimedOut, format!("{group} does not serve yet: see `regrow status`"));
             wait.pause(&format!("Waiting for {group} to serve")).await.map_err(late)?;
         }
     }

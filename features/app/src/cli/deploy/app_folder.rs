@@ -5,7 +5,7 @@ use super::app_flags::AppFlags;
 use super::compose::{self, Values};
 use super::secrets::SecretValues;
 use super::{detection, kept_files};
-use crate::decide::default_spec::{DefaultSpec, OwnImage, Settings};
+use crate::decide::default_spec::{DefaultSpec, DockerfileImage, Settings};
 use crate::decide::project::default_name;
 use crate::decide::state_warnings::SpecSource;
 use regrow_build::Scratch;
@@ -166,7 +166,7 @@ impl<'a> AppFolder<'a> {
             AppFile::Dockerfile(name) => {
                 let source = image_of(name);
                 let facts = &slug.images[&source.key()];
-                to_yaml(&default.of_dockerfile(&OwnImage {
+                to_yaml(&default.of_dockerfile(&DockerfileImage {
                     build: &source.build,
                     exposed: &facts.exposed,
                     volumes: &facts.volumes,

@@ -5,7 +5,7 @@ use regrow_api::wire::Applied;
 use regrow_app_planner::{DeployDetails, Progress};
 use regrow_client::connection::Client;
 use regrow_client::exit::{Code, Failure, print_json, say};
-use regrow_client::wait::{Late, Wait};
+use regrow_client::wait::{Wait, WaitTimeout};
 use std::time::Duration;
 
 #[derive(Args)]
@@ -40,7 +40,7 @@ impl WaitFlags {
                 return self.json.then(|| print_json(&now)).transpose().and_then(|_| result(&now));
             }
             let why = now.status.notes.first().map_or("it fetches", String::as_str);
-            if let Err(Late) = waiting.pause(&format!("Waiting: {why}")).await {
+            if let Err(WaitTimeout) = waiting.pause(&format!("Waiting: {why}")).await {
                 let wait = humantime::format_duration(wait);
                 return Err(Failure::new(
                     Code::TimedOut,

@@ -70,7 +70,8 @@ impl Sources {
             }
             Err(failure) => failure,
         };
-        let (code, message) = (failure.code, failure.to_string());
+        let code = failure.code;
+        let message = failure.to_string();
         let message = if message.contains(&source.to_string()) { message } else { format!("{source}: {message}") };
         let last = cache.read().filter(|(_, age)| !self.strict && *age <= LAST_ANSWER_AGE_MAX);
         let (hosts, age) = last.ok_or_else(|| Failure::new(code, &message))?;

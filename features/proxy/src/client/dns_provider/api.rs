@@ -13,7 +13,7 @@ use regrow_model::spec::{DnsProvider, PublicDns};
 use regrow_text::Secret;
 
 /// One zone at a provider. Names are complete, without the final dot.
-pub(super) enum Api {
+pub(super) enum ProviderApi {
     Cloudflare(Cloudflare),
     DigitalOcean(DigitalOcean),
     Hetzner(Hetzner),
@@ -21,44 +21,50 @@ pub(super) enum Api {
     Route53(Route53),
 }
 
-impl Api {
-    pub(super) async fn open(settings: &PublicDns, token: &Secret, domain: &Domain) -> Result<Api, ProviderError> {
+impl ProviderApi {
+    pub(super) async fn open(
+        settings: &PublicDns,
+        token: &Secret,
+        domain: &Domain,
+    ) -> Result<ProviderApi, ProviderError> {
         let name = domain.without_wildcard();
         let explain = |error: ApiError| error.of(settings.provider, name, token);
         let key = settings.key.as_deref().unwrap_or_default();
         Ok(match settings.provider {
             DnsProvider::Cloudflare => {
-                Api::Cloudflare(call(CALL_MAX, || Cloudflare::find(token, name)).await.map_err(explain)?)
+                ProviderApi::Cloudflare(call(CALL_MAX, || Cloudflare::find(token, name)).await.map_err(explain)?)
             }
             DnsProvider::Route53 => {
-                Api::Route53(call(CALL_MAX, || Route53::find(key, token, name)).await.map_err(explain)?)
+                ProviderApi::Route53(call(CALL_MAX, || Route53::find(key, token, name)).await.map_err(explain)?)
             }
-            DnsProvider::DigitalOcean => Api::DigitalOcean(DigitalOcean::new(token, zone_of(settings, domain).await?)),
-            DnsProvider::Hetzner => Api::Hetzner(Hetzner::new(token, zone_of(settings, domain).await?)),
+            DnsProvider::DigitalOcean => {
+                ProviderApi::DigitalOcean(DigitalOcean::new(token, zone_of(settings, domain).await?))
+            }
+            DnsProvider::Hetzner => ProviderApi::Hetzner(Hetzner::new(token, zone_of(settings, domain).await?)),
             DnsProvider::Rfc2136 => {
                 let zone = zone_of(settings, domain).await?;
-                Api::Rfc2136(NameServer::new(settings, token, zone).await?)
+                ProviderApi::Rfc2136(NameServer::new(settings, token, zone).await?)
             }
         })
     }
 
     pub(super) fn zone(&self) -> &str {
         match self {
-            Api::Cloudflare(api) => &api.zone,
-            Api::DigitalOcean(api) => &api.zone,
-            Api::Hetzner(api) => &api.zone,
-            Api::Rfc2136(api) => &api.zone,
-            Api::Route53(api) => &api.zone,
+            ProviderApi::Cloudflare(api) => &api.zone,
+            ProviderApi::DigitalOcean(api) => &api.zone,
+            ProviderApi::Hetzner(api) => &api.zone,
+            ProviderApi::Rfc2136(api) => &api.zone,
+            ProviderApi::Route53(api) => &api.zone,
         }
     }
 
     pub(super) async fn list(&self, name: &str, kind: RecordType) -> Result<Vec<Record>, ApiError> {
         match self {
-            Api::Cloudflare(api) => api.list(name, kind).await,
-            Api::DigitalOcean(api) => api.list(name, kind).await,
-            Api::Hetzner(api) => api.list(name, kind).await,
-            Api::Rfc2136(api) => api.list(name, kind).await,
-            Api::Route53(api) => api.list(name, kind).await,
+            ProviderApi::Cloudflare(api) => api.list(name, kind).await,
+            ProviderApi::DigitalOcean(api) => api.list(name, kind).await,
+            ProviderApi::Hetzner(api) => api.list(name, kind).await,
+            ProviderApi::Rfc2136(api) => api.list(name, kind).await,
+            ProviderApi::Route53(api) => api.list(name, kind).await,
         }
     }
 
@@ -66,11 +72,11 @@ impl Api {
     pub(super) async fn add(&self, name: &str, kind: RecordType, records: &[Record], ttl: u32) -> Result<(), ApiError> {
         tracing::debug!("adding {} records to {name}: {records:?}", kind.as_str());
         match self {
-            Api::Cloudflare(api) => api.add(name, kind, records, ttl).await,
-            Api::DigitalOcean(api) => api.add(name, kind, records, ttl).await,
-            Api::Hetzner(api) => api.add(name, kind, records, ttl).await,
-            Api::Rfc2136(api) => api.add(name, kind, records, ttl).await,
-            Api::Route53(api) => api.add(name, kind, records, ttl).await,
+            ProviderApi::Cloudflare(api) => api.add(name, kind, records, ttl).await,
+            ProviderApi::DigitalOcean(api) => api.add(name, kind, records, ttl).await,
+            ProviderApi::Hetzner(api) => api.add(name, kind, records, ttl).await,
+            ProviderApi::Rfc2136(api) => api.add(name, kind, records, ttl).await,
+            ProviderApi::Route53(api) => api.add(name, kind, records, ttl).await,
         }
     }
 
@@ -78,11 +84,11 @@ impl Api {
     pub(super) async fn remove(&self, name: &str, kind: RecordType, records: &[Record]) -> Result<(), ApiError> {
         tracing::debug!("removing {} records from {name}: {records:?}", kind.as_str());
         match self {
-            Api::Cloudflare(api) => api.remove(name, kind, records).await,
-            Api::DigitalOcean(api) => api.remove(name, kind, records).await,
-            Api::Hetzner(api) => api.remove(name, kind, records).await,
-            Api::Rfc2136(api) => api.remove(name, kind, records).await,
-            Api::Route53(api) => api.remove(name, kind, records).await,
+            ProviderApi::Cloudflare(api) => api.remove(name, kind, records).await,
+            ProviderApi::DigitalOcean(api) => api.remove(name, kind, records).await,
+            ProviderApi::Hetzner(api) => api.remove(name, kind, records).await,
+            ProviderApi::Rfc2136(api) => api.remove(name, kind, records).await,
+            ProviderApi::Route53(api) => api.remove(name, kind, records).await,
         }
     }
 }

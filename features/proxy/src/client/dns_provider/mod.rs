@@ -13,7 +13,7 @@ mod route53;
 
 pub(crate) use error::ProviderError;
 
-use api::Api;
+use api::ProviderApi;
 use call::{CALL_MAX, call};
 use error::ApiError;
 use record::{Record, RecordType};
@@ -33,7 +33,7 @@ const CONFIRM_PAUSE: Duration = Duration::from_secs(1);
 
 /// The provider, for the zone of one domain.
 pub(crate) struct Zone {
-    api: Api,
+    api: ProviderApi,
     provider: DnsProvider,
     ttl_seconds: u32,
     token: Secret,
@@ -50,7 +50,7 @@ impl Zone {
         let token = agent.secrets.one("proxy.dns.token", &settings.token, root).await.map_err(ProviderError::Token)?;
         let token = token.trimmed();
         Ok(Zone {
-            api: Api::open(settings, &token, domain).await?,
+            api: ProviderApi::open(settings, &token, domain).await?,
             provider: settings.provider,
             ttl_seconds: u32::try_from(settings.ttl.0.as_secs()).unwrap_or(u32::MAX),
             token,
@@ -100,7 +100,7 @@ impl Zone {
 
     /// Hetzner takes the TTL in a call of its own, which an interrupted change may not have reached.
     pub(crate) async fn repair_ttl(&self, domain: &Domain, existing: &Existing) -> Result<(), ProviderError> {
-        let Api::Hetzner(hetzner) = &self.api else { return Ok(()) };
+        let ProviderApi::Hetzner(hetzner) = &self.api else { return Ok(()) };
         for (kind, _) in by_type(&existing.addresses) {
             self.call(|| hetzner.set_ttl(domain.as_str(), kind, self.ttl_seconds)).await?;
         }
